@@ -24,6 +24,7 @@ const (
 	IndexComment
 	RowSecurityPolicyComment
 	TriggerComment
+	RowTypeComment // the row type of a table or view
 )
 
 // SetComment sets a comment, or removes it if c.Text is empty. It replaces e.Comments with a new slice, because e

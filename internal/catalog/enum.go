@@ -60,12 +60,12 @@ func (e *Enum) Find(label string) int {
 	return slices.IndexFunc(e.Values, func(v EnumValue) bool { return v.Label == label })
 }
 
-// label returns the label of the value with the given sort key, or "" if there is none.
-func (e *Enum) label(place int64) string {
+// label returns the label of the value with the given sort key, or false if there is none.
+func (e *Enum) label(place int64) (string, bool) {
 	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.SortKey, place) }); found {
-		return e.Values[at].Label
+		return e.Values[at].Label, true
 	}
-	return ""
+	return "", false
 }
 
 // Relabel returns v, which is an enum value or an array of them, with the enum's current labels. It also reports
@@ -73,7 +73,7 @@ func (e *Enum) label(place int64) string {
 func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	switch v.Kind() {
 	case datum.KindEnum:
-		if label := e.label(v.EnumOrder()); label != "" && label != v.Text() {
+		if label, found := e.label(v.EnumOrder()); found && label != v.Text() {
 			return datum.NewEnum(v.EnumOrder(), label), true
 		}
 	case datum.KindArray:
@@ -92,9 +92,13 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 // Relabelled reports whether any enum value has been renamed since the snapshot old.
 func (s *Snapshot) Relabelled(old *Snapshot) bool {
 	for was, d := range persistent.Diff(old.Definitions, s.Definitions) {
-		if d != nil && d.Enum != nil && was != nil && was.Enum != nil &&
-			slices.ContainsFunc(was.Enum.Values, func(v EnumValue) bool { return d.Enum.label(v.SortKey) != v.Label }) {
-			return true
+		if d == nil || d.Enum == nil || was == nil || was.Enum == nil {
+			continue
+		}
+		for _, v := range was.Enum.Values {
+			if label, found := d.Enum.label(v.SortKey); !found || label != v.Label {
+				return true
+			}
 		}
 	}
 	return false

@@ -32,7 +32,7 @@ func TestFormats(t *testing.T) {
 	g.Constants("replica identities", formattest.Names{"full": FullIdentity, "nothing": NoIdentity, "index": IndexIdentity, "key index": KeyIndexIdentity})
 	g.Constants("parts with comments", formattest.Names{
 		"whole part": ObjectComment, "column part": ColumnComment, "constraint part": ConstraintComment, "index part": IndexComment,
-		"policy part": RowSecurityPolicyComment, "trigger part": TriggerComment,
+		"policy part": RowSecurityPolicyComment, "trigger part": TriggerComment, "row type part": RowTypeComment,
 	})
 	g.Constants("name spaces", formattest.Names{
 		"relations": RelationNames, "types": TypeNames, "extension names": ExtensionNames, "database names": DatabaseNames,

@@ -134,6 +134,12 @@ var TransactionIDs = Feature{13}
 // MovedExtensions adds ALTER EXTENSION ... SET SCHEMA.
 var MovedExtensions = Feature{13}
 
+// EmptyEnumLabels allows the empty string as a label of an enum.
+var EmptyEnumLabels = Feature{13}
+
+// RowTypeComments adds catalog.RowTypeComment.
+var RowTypeComments = Feature{13}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

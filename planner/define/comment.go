@@ -1,11 +1,12 @@
 package define
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -90,7 +91,18 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		if d == nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
-		return d.OID, d.Class, cmp.Or(rejectExtensionType(d, "COMMENT ON TYPE"), rejectTableRow(d))
+		if err := checkIsDomain(d, s.On == "domain"); err != nil {
+			return 0, 0, err
+		}
+		if t := snap.TableOfRow(datum.Type{OID: uint32(d.OID)}); t != nil {
+			if err := snap.Cluster.Require(format.RowTypeComments, "a comment on the row type of a table"); err != nil {
+				return 0, 0, err
+			}
+			b.Names.DependOnTable(t)
+			c.Target = catalog.RowTypeComment
+			return t.OID, catalog.TableClass, nil
+		}
+		return d.OID, d.Class, rejectExtensionType(d, "COMMENT ON TYPE")
 	case "publication":
 		d, err := b.existingPublication(name.Name)
 		if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -15,8 +16,13 @@ import (
 // maxLabel is the maximum length of an enum label in bytes.
 const maxLabel = 63
 
-func checkLabel(label string) error {
-	if len(label) > maxLabel || label == "" {
+func (b *binder) checkLabel(label string) error {
+	if label == "" {
+		if err := b.Config.Catalog.Cluster.Require(format.EmptyEnumLabels, "an empty enum label"); err != nil {
+			return err
+		}
+	}
+	if len(label) > maxLabel {
 		return pgerror.New(pgerror.InvalidName, "invalid enum label %q", label).WithDetail("Labels must be %d bytes or less.", maxLabel)
 	}
 	return nil
@@ -24,10 +30,10 @@ func checkLabel(label string) error {
 
 // checkLabels validates the labels of a new enum. It rejects an oversized list early. The oracle enforces its own
 // limit, but only after receiving the whole list.
-func checkLabels(labels []string) error {
+func (b *binder) checkLabels(labels []string) error {
 	size, seen := 0, make(map[string]bool)
 	for _, label := range labels {
-		if err := checkLabel(label); err != nil {
+		if err := b.checkLabel(label); err != nil {
 			return err
 		}
 		if size += len(label); size > maxDefinitionBytes {
@@ -52,7 +58,7 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 		return nil, err
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
-	if err := checkLabels(s.Labels); err != nil {
+	if err := b.checkLabels(s.Labels); err != nil {
 		return nil, err
 	}
 	if err := b.checkCatalogCapacity(); err != nil {
@@ -132,7 +138,7 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 		values := *old.Enum
 		next.Enum = &values
 		var notice *plan.Notice
-		if notice, err = addEnumValue(&values, s); notice != nil {
+		if notice, err = b.addEnumValue(&values, s); notice != nil {
 			p.Root = &plan.ChangeDefinitions{Notices: []plan.Notice{*notice}}
 			return p, nil
 		}
@@ -142,8 +148,8 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 }
 
 // addEnumValue adds a value to an enum. With IF NOT EXISTS, it returns a notice if the value already exists.
-func addEnumValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
-	if err := checkLabel(*s.Add); err != nil {
+func (b *binder) addEnumValue(e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
+	if err := b.checkLabel(*s.Add); err != nil {
 		return nil, err
 	}
 	if e.Find(*s.Add) >= 0 {

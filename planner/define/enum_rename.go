@@ -23,7 +23,7 @@ type enumRenamer struct {
 
 // renameEnumValue returns the change that gives an enum value a new label.
 func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.ChangeDefinitions, error) {
-	if err := checkLabel(to); err != nil {
+	if err := b.checkLabel(to); err != nil {
 		return nil, err
 	}
 	at := d.Enum.Find(from)

@@ -36,6 +36,9 @@ func (s *Source) commentsOn(oid uint32) []comment {
 	if t := s.tableOfObject(oid); t != nil {
 		owners = append(owners, t.OID)
 	}
+	if t := s.TableOfRow(datum.Type{OID: oid}); t != nil {
+		owners = append(owners, t.OID)
+	}
 	if d := s.Definitions.Get(object.OID(oid)); d != nil && d.Class == catalog.ExtensionClass || object.OID(oid) == s.Extension("plpgsql").OID {
 		return append(s.extensionComments(), s.commentsIn(owners)...)
 	}
@@ -115,6 +118,8 @@ func (s *Source) commentOf(e *catalog.Entry, c *catalog.Comment) (x comment, ok 
 	case catalog.ColumnComment:
 		x.column = t.AttributeNumber(c.Column - 1)
 		return x, x.column != 0 && !t.Columns[c.Column-1].Dropped
+	case catalog.RowTypeComment:
+		x.class, x.object = typeRelation, t.RowType().OID
 	case catalog.ConstraintComment:
 		x.class, x.object = constraintRelation, s.constraintNamed(t, c.Name)
 	case catalog.IndexComment:

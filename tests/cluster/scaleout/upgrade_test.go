@@ -36,6 +36,8 @@ var gatedStatements = []string{
 	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
 	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
 	"CREATE TABLE divided (n int) PARTITION BY HASH (n)",
+	"CREATE TYPE blank AS ENUM ('')",
+	"CREATE TABLE IF NOT EXISTS remark (id int); COMMENT ON TYPE remark IS 'a row'",
 }
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.

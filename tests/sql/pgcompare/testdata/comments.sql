@@ -69,3 +69,16 @@ COMMENT ON MATERIALIZED VIEW kind_m IS 'x';
 COMMENT ON VIEW kind_v IS 'x';
 COMMENT ON COLUMN kind_v.id IS 'x';
 DROP TABLE kind_t CASCADE;
+-- The row type of a table or view has a comment of its own.
+CREATE TABLE typed_t (id int PRIMARY KEY);
+CREATE VIEW typed_v AS SELECT id FROM typed_t;
+COMMENT ON TABLE typed_t IS 'the table';
+COMMENT ON TYPE typed_t IS 'its rows';
+COMMENT ON TYPE typed_v IS 'rows of the view';
+COMMENT ON DOMAIN typed_t IS 'x';
+ALTER TABLE typed_t RENAME TO typed_u;
+SELECT obj_description('typed_u'::regclass, 'pg_class'), obj_description('typed_u'::regtype, 'pg_type'), obj_description('typed_u[]'::regtype, 'pg_type');
+SELECT typname, description FROM pg_description JOIN pg_type t ON t.oid = objoid AND classoid = 'pg_type'::regclass WHERE typname LIKE 'typed%' ORDER BY 1;
+COMMENT ON TYPE typed_u IS NULL;
+SELECT obj_description('typed_u'::regclass, 'pg_class'), obj_description('typed_u'::regtype, 'pg_type');
+DROP TABLE typed_u CASCADE;

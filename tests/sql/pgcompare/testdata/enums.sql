@@ -105,3 +105,17 @@ DROP TABLE rated;
 DROP TYPE mood CASCADE;
 SELECT * FROM person ORDER BY name;
 DROP TABLE person;
+-- A label can be empty.
+CREATE TYPE widget AS ENUM ('', 'knob');
+CREATE TABLE panel (kind widget PRIMARY KEY, spare widget NOT NULL DEFAULT '' CHECK (spare = '' OR kind = 'knob'), kinds widget[]);
+CREATE INDEX ON panel (spare);
+CREATE VIEW bare_panel AS SELECT kind FROM panel WHERE kind = '';
+INSERT INTO panel (kind, kinds) VALUES ('', '{"",knob}'), ('knob', '{NULL}');
+SELECT kind, spare IS NULL, kinds, to_json(panel), kind::text::widget FROM panel WHERE spare = '' ORDER BY kind;
+ALTER TYPE widget ADD VALUE '';
+ALTER TYPE widget RENAME VALUE '' TO 'none';
+SELECT * FROM panel JOIN bare_panel USING (kind) WHERE spare = 'none';
+ALTER TYPE widget RENAME VALUE 'none' TO '';
+SELECT *, enum_range(kind, NULL) FROM panel JOIN bare_panel USING (kind) WHERE spare = '';
+DROP TABLE panel CASCADE;
+DROP TYPE widget;
