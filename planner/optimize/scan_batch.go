@@ -13,6 +13,10 @@ import (
 // selects its rows by a column of the outer row, a plan.ScanBatch reads them for many outer rows at once, whatever the stages
 // above it compute. This file finds such scans, and scan_batch_access.go derives the scan of the batch.
 
+// maxRowsPerKey is the estimated number of rows per key up to which a batch may return rows that the partitions would otherwise
+// filter or join. These rows cost less than the request that the batch saves.
+const maxRowsPerKey = 32
+
 // BatchScans gives the correlated scans of a finished plan their batches. It must follow UseTableOrder.
 func (p *Planner) BatchScans(out *plan.Plan) {
 	if p.outerParamCount == 0 || p.locksRows || p.ChangesSettings || out.HasModifyingCTE() {
@@ -61,6 +65,14 @@ func (b *scanBatcher) visit(stage plan.Stage) {
 		b.addBatch(s)
 	case *plan.Colocated:
 		b.visit(s.Separate)
+		if first, ok := plan.FirstScan(s.Separate); ok && allScansBatched(s.Separate) && b.planner.hasFewRowsPerKey(first.Batch.Scan) {
+			s.Batched = first
+		}
+	case *plan.Join:
+		b.visit(s.Left) // a lookup takes its keys from a batch on the left side
+		b.visit(s.Right)
+		b.addLookupBatch(s)
+		return
 	case *plan.Apply:
 		for i, param := range b.applyParams[s] {
 			if s.BatchRows <= 1 {
@@ -129,7 +141,7 @@ func (b *scanBatcher) addBatch(s *plan.Scan) {
 	if !ok || s.Batch != nil || !b.mayReadAhead(*outer.input) {
 		return
 	}
-	if s.Batch = b.planner.batchFor(s, key); s.Batch == nil {
+	if s.Batch = b.batchFor(s, key); s.Batch == nil {
 		return
 	}
 	if _, ok := (*outer.input).(*plan.ReadAhead); !ok {
@@ -139,6 +151,44 @@ func (b *scanBatcher) addBatch(s *plan.Scan) {
 	if scan, column := scanOfColumn(*outer.input, outer.column); scan != nil && scan.Batch != nil {
 		s.Batch.Sources = append(s.Batch.Sources, plan.KeySource{Stage: scan, Column: column})
 	}
+}
+
+// addLookupBatch gives the right side of a lookup join a batch, if the join's keys come from a scan that has one.
+func (b *scanBatcher) addLookupBatch(join *plan.Join) {
+	p := b.planner
+	at := slices.IndexFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == join })
+	s, ok := join.Right.(*plan.Scan)
+	if at < 0 || !ok || len(join.LeftKeys) != 1 || join.LookupValues != nil || join.OneByOne {
+		return
+	}
+	if !p.canBatch(s) || s.Batch != nil || s.Limit != nil || s.Order != nil || len(s.Program.Aggregates) > 0 || keyPaths(s.Access) == nil {
+		return
+	}
+	left, right := underlyingColumn(join.LeftKeys[0]), underlyingColumn(join.RightKeys[0])
+	keyType := join.LeftKeys[0].Type()
+	if left == nil || right == nil || !hashAlike(left.Typ, keyType) || !hashAlike(right.Typ, keyType) {
+		return
+	}
+	source, column := scanOfColumn(join.Left, left.Index)
+	if source == nil || source.Batch == nil {
+		return
+	}
+	all := &plan.Scan{Table: s.Table, Access: s.Access, KeyLimit: s.KeyLimit}
+	all.Program.Filter, all.Program.KeyOrder = s.Program.Filter, s.Program.KeyOrder
+	all.Program.Project = append(s.Program.Sent().Project, s.Program.Project[right.Index])
+	all.Columns = len(all.Program.Project)
+	keys := p.lookUps[at].arrays[0]
+	s.Batch = p.newBatch(s, all, keys, keys)
+	s.Batch.Sources = []plan.KeySource{{Stage: source, Column: column}}
+}
+
+// allScansBatched reports whether all rows of a stage come from scans that have batches.
+func allScansBatched(stage plan.Stage) bool {
+	if s, ok := stage.(*plan.Scan); ok {
+		return s.Batch != nil
+	}
+	inputs := plan.Inputs(stage)
+	return len(inputs) > 0 && !slices.ContainsFunc(inputs, func(input plan.Stage) bool { return !allScansBatched(input) })
 }
 
 // mayReadAhead reports whether reading more rows of a stage than the statement needs has no visible effect.
@@ -165,7 +215,7 @@ func (b *scanBatcher) mayReadAhead(stage plan.Stage) bool {
 }
 
 // scanOfColumn returns the scan that supplies an output column of a stage, and its position there. It returns nil if the
-// column is computed or comes from the right side of a join.
+// column is computed.
 func scanOfColumn(stage plan.Stage, column int) (*plan.Scan, int) {
 	switch s := stage.(type) {
 	case *plan.Scan:
@@ -175,51 +225,88 @@ func scanOfColumn(stage plan.Stage, column int) (*plan.Scan, int) {
 			return scanOfColumn(s.Input, c.Index)
 		}
 	case *plan.ReadAhead, *plan.Filter, *plan.Sort, *plan.Limit, *plan.TrimColumns, *plan.Apply, *plan.Join:
-		if input := plan.Inputs(s)[0]; column < input.Width() {
-			return scanOfColumn(input, column)
+		for _, input := range plan.Inputs(s) {
+			if column < input.Width() {
+				return scanOfColumn(input, column)
+			}
+			column -= input.Width()
 		}
 	}
 	return nil, 0
 }
 
-// batchFor returns a batch of s without its sources, or nil if the scan cannot have one.
-func (p *Planner) batchFor(s *plan.Scan, key *expr.Param) *plan.ScanBatch {
+// canBatch reports whether s has a form that a batch can replace, and whether reading more of its rows has no visible effect.
+func (p *Planner) canBatch(s *plan.Scan) bool {
 	program := &s.Program
-	plain := s.Lock == nil && s.LockedBy == nil && s.Joined == nil && s.Filters == nil && s.Goal == nil && s.KeyLimit == nil &&
-		!program.Distinct && len(program.GroupBy) == 0
+	plain := s.Lock == nil && s.LockedBy == nil && s.Joined == nil && s.Filters == nil && !program.Distinct && len(program.GroupBy) == 0
 	computed := append([]expr.Expr{program.Filter}, program.Project...)
 	for _, a := range program.Aggregates {
 		computed = append(computed, a.Exprs()...)
 	}
+	return plain && !slices.ContainsFunc(computed, p.mayFailOrChange)
+}
+
+// batchFor returns a batch of s without its sources, or nil if the scan cannot have one.
+func (b *scanBatcher) batchFor(s *plan.Scan, key *expr.Param) *plan.ScanBatch {
+	p, limit := b.planner, s.Limit
+	if g := s.Goal; g != nil {
+		if !g.Tight || g.Factor != 1 || g.Extra != 0 || s.Offset != nil {
+			return nil
+		}
+		limit = g.Limit // the rare execution that needs more rows reads them itself
+	}
 	arrayType, hasArray := key.Typ.Array()
-	if !plain || !hasArray || key.Typ.IsArray() || slices.ContainsFunc(computed, p.mayFailOrChange) {
+	if !p.canBatch(s) || s.KeyLimit != nil || !hasArray || key.Typ.IsArray() {
 		return nil
 	}
-	r := &keyReplacer{key: key, keys: p.NewOuterParam(arrayType)}
+	r := &keyReplacer{key: key, keys: p.NewOuterParam(arrayType), varying: b.paramsOfRow(s, b.outer[key].input)}
 	all := r.scan(s)
+	needsAllRows := limit == nil && len(s.Program.Aggregates) == 0
+	if !needsAllRows || all == nil || r.filter == nil || !p.hasFewRowsPerKey(all) { // leave all conditions to the partitions
+		r = &keyReplacer{key: key, keys: r.keys}
+		all = r.scan(s)
+	}
 	if all == nil {
 		return nil
 	}
-	batch := &plan.ScanBatch{Key: key, Scan: all, Keys: r.keys, Order: s.Order}
+	if limit != nil && !hasOneRowPerKey(s.Access) {
+		if !keepsOrderOfEachKey(s) || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) || !limitEachKey(all, limit, r.keys) {
+			return nil
+		}
+		all.Program.OrderBy, all.Program.KeyOrder, all.Reverse = s.Program.OrderBy, s.Program.KeyOrder, s.Reverse
+		all.Limit = &plan.Limit{Count: expr.NewConst(datum.NewInt(plan.MaxBatchRows+1), datum.Int8)}
+	}
+	if slices.Contains(outerParamsOf(all), key) {
+		return nil
+	}
+	batch := p.newBatch(s, all, key, r.keys)
+	batch.Filter = r.filter
+	p.operatorParams = append(p.operatorParams, r.keys)
+	return batch
+}
+
+// newBatch returns the batch in which the scan all replaces s, and registers its pushed-down expression.
+func (p *Planner) newBatch(s, all *plan.Scan, key, keys *expr.Param) *plan.ScanBatch {
+	batch := &plan.ScanBatch{Key: key, Scan: all, Keys: keys, Order: s.Order}
 	if s.TableOrder != nil {
 		batch.Order = s.TableOrder.Keys
 	}
-	if s.Limit != nil && !hasOneRowPerKey(s.Access) {
-		if !keepsOrderOfEachKey(s) || !canEvaluateTwice(s.Limit.Count) || !canEvaluateTwice(s.Limit.Offset) || !limitEachKey(all, s.Limit, r.keys) {
-			return nil
-		}
-		all.Program.OrderBy, all.Program.KeyOrder, all.Reverse = program.OrderBy, program.KeyOrder, s.Reverse
-		all.Limit = &plan.Limit{Count: expr.NewConst(datum.NewInt(plan.MaxBatchRows+1), datum.Int8)}
-	}
-	for _, param := range outerParamsOf(all) {
-		if param == key {
-			return nil
-		} else if param != r.keys {
-			batch.Context = append(batch.Context, param)
-		}
-	}
-	p.Programs, p.operatorParams = append(p.Programs, &all.Program), append(p.operatorParams, r.keys)
+	batch.Context = slices.DeleteFunc(outerParamsOf(all), func(param *expr.Param) bool { return param == keys })
+	p.Programs = append(p.Programs, &all.Program)
 	return batch
+}
+
+// paramsOfRow returns the parameters of s that are columns of the given outer rows.
+func (b *scanBatcher) paramsOfRow(s *plan.Scan, input *plan.Stage) []*expr.Param {
+	return slices.DeleteFunc(outerParamsOf(s), func(param *expr.Param) bool { return b.outer[param].input != input })
+}
+
+// hasFewRowsPerKey reports whether the scan of a batch is expected to return at most maxRowsPerKey rows for each key.
+func (p *Planner) hasFewRowsPerKey(all *plan.Scan) bool {
+	p.UsesStatistics = true
+	e := p.estimator(all.Table)
+	e.firstKeyOnly = true
+	return e.access(all.Access) <= maxRowsPerKey || all.KeyLimit != nil && p.limitRows(all.KeyLimit) <= maxRowsPerKey
 }
 
 // hasOneRowPerKey reports whether an access path finds at most one row.

@@ -50,19 +50,29 @@ func lastOuterKey(a *plan.Access) (last *expr.Param) {
 type keyReplacer struct {
 	key, keys *expr.Param
 	compared  []expr.Expr // the expressions over a row that must equal the key
+	// varying lists parameters that change with each outer row. The conditions on them, other than equalities, move from the
+	// partitions to filter, so that the batch stays valid for the next outer row.
+	varying []*expr.Param
+	filter  expr.Expr // see plan.ScanBatch.Filter
 }
 
 // scan returns the plan.ScanBatch.Scan of s, without an order or a limit. It returns nil unless the key is compared with exactly one
 // expression. The key may remain in other places.
 func (r *keyReplacer) scan(s *plan.Scan) *plan.Scan {
 	all := &plan.Scan{Table: s.Table, Access: r.access(s.Access, s.Table.PrimaryKey)}
+	var pushed, local []expr.Expr
 	if s.Program.Filter != nil {
-		terms := slices.Clone(conjuncts(s.Program.Filter))
-		for i, term := range terms {
-			terms[i] = r.term(term)
+		for _, term := range conjuncts(s.Program.Filter) {
+			if call, ok := term.(*expr.Call); ok && call.Op == "=" || !usesParams(term, r.varying) || expr.HasSubquery(term) {
+				pushed = append(pushed, r.term(term))
+			} else {
+				local = append(local, term)
+			}
 		}
-		var err error
-		if all.Program.Filter, err = expr.NewAnd(terms...); err != nil {
+	}
+	var err error
+	if pushed != nil {
+		if all.Program.Filter, err = expr.NewAnd(pushed...); err != nil {
 			return nil
 		}
 	}
@@ -75,9 +85,31 @@ func (r *keyReplacer) scan(s *plan.Scan) *plan.Scan {
 		all.Columns = 1 + s.Columns
 		return all
 	}
-	all.Program.Project = append(s.Program.Sent().Project, r.compared[0])
+	all.Program.Project = s.Program.Sent().Project
+	if local != nil {
+		if r.filter, err = conditionOnOutput(all, local); err != nil {
+			return nil
+		}
+	}
+	all.Program.Project = append(all.Program.Project, r.compared[0])
 	all.Columns = len(all.Program.Project)
 	return all
+}
+
+// conditionOnOutput adds the table columns that terms read to the output of s. It returns the terms as a condition on that output.
+func conditionOnOutput(s *plan.Scan, terms []expr.Expr) (expr.Expr, error) {
+	cond, err := expr.NewAnd(terms...)
+	if err != nil {
+		return nil, err
+	}
+	return expr.Rewrite(cond, func(x expr.Expr) (expr.Expr, error) {
+		column, ok := x.(*expr.Column)
+		if !ok {
+			return x, nil
+		}
+		s.Program.Project = append(s.Program.Project, column)
+		return column.At(len(s.Program.Project) - 1), nil
+	})
 }
 
 // term returns a condition for the array of keys if x is an equality with the key, and x otherwise.
@@ -115,6 +147,8 @@ func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
 		if columns != nil {
 			c := &a.Table.Columns[columns[at]]
 			r.compared = append(r.compared, expr.NewColumn(columns[at], c.Type, c.Name))
+		} else {
+			alt.Range = plan.Range{Lower: r.fixedBounds(alt.Range.Lower), Upper: r.fixedBounds(alt.Range.Upper)}
 		}
 	}
 	out.Entries = r.access(a.Entries, nil)
@@ -126,6 +160,11 @@ func (r *keyReplacer) access(a *plan.Access, columns []int) *plan.Access {
 		out.Lookup = &lookup
 	}
 	return &out
+}
+
+// fixedBounds returns the bounds that are the same for all outer rows.
+func (r *keyReplacer) fixedBounds(bounds []plan.Bound) []plan.Bound {
+	return slices.DeleteFunc(slices.Clone(bounds), func(b plan.Bound) bool { return usesParams(b.Expr, r.varying) })
 }
 
 // position returns the column of a condition in which an array can replace the key, or -1.

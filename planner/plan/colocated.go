@@ -5,6 +5,9 @@ package plan
 // transactions, which track their reads by table, and while a placement group is moving between partitions.
 type Colocated struct {
 	Joined, Separate Stage
+	// Batched, if not nil, is the first scan of a Separate plan that reads the rows of many outer rows at once. Separate is also
+	// used while the batch of that scan is in use, because Joined needs a request for each outer row.
+	Batched *Scan
 }
 
 // Width implements Stage.

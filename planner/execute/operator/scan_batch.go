@@ -28,7 +28,7 @@ type scanBatch struct {
 	context []byte // the encoded values of plan.Context, for which keys is valid
 	keys    []batchKey
 	byHash  map[uint64][]int // positions in keys
-	current int              // position of the key that was used last
+	current int              // position of the first key that the last execution used
 	used    int              // number of keys that were used
 }
 
@@ -41,37 +41,67 @@ type batchKey struct {
 
 // batchedScanRows is one execution of a scan that has a plan.ScanBatch. It reads nothing before the first call of Next.
 type batchedScanRows struct {
-	run    *Runtime
-	plan   *plan.Scan
-	begun  bool
-	rows   [][]datum.Datum // the remaining rows from the batch
-	single Rows            // not nil if no batch has the key
+	run   *Runtime
+	plan  *plan.Scan
+	begun bool
+	rows  [][]datum.Datum // the remaining rows from the batch
+	// incomplete means that the batch lacks the key, or has only its first rows. The scan then continues alone, in single.
+	incomplete bool
+	single     Rows
+	last       []datum.Datum // the last row from the batch, up to which single's rows are skipped
 }
 
 // Next implements Rows.
 func (r *batchedScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if !r.begun {
 		r.begun = true
-		key, err := r.run.batchOf(r.plan).lookUp(ctx)
-		if key != nil {
-			r.rows = key.rows
-		} else if err == nil {
-			r.single, err = r.run.openSource(r.plan)
-		}
-		if err != nil {
-			r.single = nil
+		if err := r.begin(ctx); err != nil {
 			return nil, false, err
 		}
 	}
-	if r.single != nil {
-		return r.single.Next(ctx)
+	for len(r.rows) > 0 {
+		row := r.rows[0]
+		r.rows, r.last = r.rows[1:], row
+		if err := r.run.Env.Spend(rowWork); err != nil {
+			return nil, false, err
+		}
+		if passes, err := r.run.accepts(r.plan.Batch.Filter, row); passes || err != nil {
+			return row[:r.plan.Columns:r.plan.Columns], err == nil, err
+		}
 	}
-	if len(r.rows) == 0 {
-		return nil, false, nil
+	if r.incomplete {
+		r.incomplete = false
+		single, err := r.run.openSource(r.plan)
+		if err != nil {
+			return nil, false, err
+		}
+		r.single = single
 	}
-	row := r.rows[0]
-	r.rows = r.rows[1:]
-	return row[:r.plan.Columns:r.plan.Columns], true, r.run.Env.Spend(rowWork)
+	for r.single != nil {
+		row, ok, err := r.single.Next(ctx)
+		if !ok || r.last == nil || r.run.Compare(row, r.last, r.plan.Order) > 0 {
+			return row, ok, err
+		}
+	}
+	return nil, false, nil
+}
+
+// begin takes the rows for the current parameters from the batch.
+func (r *batchedScanRows) begin(ctx context.Context) error {
+	rows, found, err := r.run.batchOf(r.plan).lookUp(ctx)
+	if err != nil {
+		return err
+	}
+	r.rows, r.incomplete = rows, !found
+	if r.plan.Goal == nil || !found {
+		return nil
+	}
+	// The batch has only the first rows of each partition, so rows may be missing between those that follow the goal.
+	goal, err := r.plan.Batch.Scan.KeyLimit.RowsNeeded(r.run.Env)
+	if err == nil && goal >= 0 && int64(len(rows)) >= goal {
+		r.rows, r.incomplete = rows[:goal], true
+	}
+	return err
 }
 
 // Close implements Rows. The batch remains for the next execution.
@@ -79,7 +109,19 @@ func (r *batchedScanRows) Close() {
 	if r.single != nil {
 		r.single.Close()
 	}
-	r.rows, r.begun = nil, true
+	r.rows, r.begun, r.incomplete = nil, true, false
+}
+
+// UsesBatch reports whether the next execution of a scan with a plan.ScanBatch is likely to share its read with others.
+func (r *Runtime) UsesBatch(s *plan.Scan) bool {
+	b := r.batchOf(s)
+	if b.size <= 1 {
+		return false
+	}
+	for range r.upcomingRows(s.Batch.Sources[0].Stage) {
+		return true
+	}
+	return len(b.keys) > 0
 }
 
 func (r *Runtime) batchOf(s *plan.Scan) *scanBatch {
@@ -94,33 +136,57 @@ func (r *Runtime) batchOf(s *plan.Scan) *scanBatch {
 	return b
 }
 
-// lookUp returns the rows for the current parameters, and reads a new batch if necessary. It returns nil if the key must be
-// read separately.
-func (b *scanBatch) lookUp(ctx context.Context) (*batchKey, error) {
+// lookUp returns the rows for the current parameters, and reads a new batch if necessary. found is false if the scan must
+// run separately.
+func (b *scanBatch) lookUp(ctx context.Context) (rows [][]datum.Datum, found bool, _ error) {
 	params := b.run.Env.Params
 	value := params[b.plan.Key.Index]
 	if b.size <= 1 || value.IsNull() {
-		return nil, nil
+		return nil, false, nil
+	}
+	values := []datum.Datum{value}
+	if b.plan.Key == b.plan.Keys {
+		values = value.Array().Elems
+	}
+	if len(values) > maxBatchKeys {
+		return nil, false, nil
 	}
 	var outer []byte
 	for _, p := range b.plan.Context {
 		outer = datum.AppendDatum(outer, params[p.Index])
 	}
-	if b.current = b.find(value); b.current < 0 || !bytes.Equal(outer, b.context) {
+	if slices.ContainsFunc(values, func(v datum.Datum) bool { return b.find(v) < 0 }) || !bytes.Equal(outer, b.context) {
 		b.resize()
 		b.clear()
 		b.context, b.current = outer, 0
-		if loaded, err := b.load(ctx, value); !loaded {
+		if loaded, err := b.load(ctx, values); !loaded {
 			b.clear()
-			return nil, err
+			return nil, false, err
 		}
 	}
-	key := &b.keys[b.current]
-	if !key.used {
-		key.used = true
-		b.used++
+	return b.use(values), true, nil
+}
+
+// use returns the rows of keys that are in the batch. The list may repeat a key.
+func (b *scanBatch) use(values []datum.Datum) (rows [][]datum.Datum) {
+	var positions []int
+	for _, v := range values {
+		positions = append(positions, b.find(v))
 	}
-	return key, nil
+	slices.Sort(positions)
+	for i, at := range slices.Compact(positions) {
+		key := &b.keys[at]
+		if !key.used {
+			key.used = true
+			b.used++
+		}
+		if i == 0 {
+			b.current, rows = at, slices.Clip(key.rows)
+		} else {
+			rows = append(rows, key.rows...)
+		}
+	}
+	return rows
 }
 
 // find returns the position of a key, or -1.
@@ -158,23 +224,26 @@ func (b *scanBatch) addKey(value datum.Datum) {
 	}
 }
 
-// load reads the rows of the given key and of the next ones. It returns false if there are no other keys, or too many rows.
-func (b *scanBatch) load(ctx context.Context, first datum.Datum) (bool, error) {
-	b.addKey(first)
+// load reads the rows of the given keys and of the next ones. It returns false if there are no other keys, or too many rows.
+func (b *scanBatch) load(ctx context.Context, first []datum.Datum) (bool, error) {
+	for _, value := range first {
+		b.addKey(value)
+	}
+	needed := len(b.keys)
 	for _, source := range b.plan.Sources {
 		for row := range b.run.upcomingRows(source.Stage) {
-			if len(b.keys) >= b.size {
+			if len(b.keys) >= needed-1+b.size {
 				break
 			}
 			b.addKey(row[source.Column])
 		}
 	}
-	if len(b.keys) == 1 {
+	if len(b.keys) == needed {
 		return false, nil
 	}
 	complete, err := b.readRows(ctx)
 	if !complete {
-		b.size = len(b.keys) / batchKeyGrowth
+		b.size = (len(b.keys) - needed + 1) / batchKeyGrowth
 		return false, err
 	}
 	for i := 0; i < len(b.keys) && b.plan.Order != nil; i++ {
@@ -195,7 +264,7 @@ func (b *scanBatch) readRows(ctx context.Context) (complete bool, _ error) {
 		return false, err
 	}
 	params := slices.Clone(r.Env.Params) // partitions may still be using the old slice
-	params[b.plan.Keys.Index] = datum.NewArray(b.plan.Key.Typ, values)
+	params[b.plan.Keys.Index] = datum.NewArray(b.plan.KeyType(), values)
 	defer r.useParams(r.useParams(params))
 	rows, err := r.openSource(b.plan.Scan)
 	if err != nil {

@@ -28,7 +28,7 @@ type colocatedRows struct {
 // openColocated opens a query over colocated tables.
 func (sc *Scanner) openColocated(s *plan.Colocated) (operator.Rows, error) {
 	r := &colocatedRows{sc: sc, plan: s}
-	if sc.readsSeparately(s) {
+	if sc.readsSeparately(s) || s.Batched != nil && sc.Run.UsesBatch(s.Batched) {
 		r.separate = true
 		return r, nil
 	}

@@ -95,6 +95,43 @@ func TestCorrelatedScansAreBatched(t *testing.T) {
 	})
 }
 
+func TestCorrelatedJoinsAreBatched(t *testing.T) {
+	const latest = `SELECT t.at FROM reply r JOIN topic t ON t.id = r.id WHERE r.topic_id = o.id ORDER BY r.id DESC LIMIT 1`
+	forEachForum(t, func(s session, _ int) {
+		for _, c := range [][2]string{
+			{"SELECT sum((SELECT sum(t.at) FROM reply r JOIN topic t ON t.id = r.id WHERE r.topic_id = o.id AND r.forum_id > o.forum_id)) FROM topic o WHERE id <= 200", "35490"},
+			{"SELECT sum(l.at) FROM topic o, LATERAL (" + latest + ") l WHERE o.id <= 200", "40200"},
+		} {
+			s.want(c[0], c[1])
+			s.wantAtMost(c[0], "Round Trips", 25)
+			s.wantAtMost(c[0], "Rows Scanned", 1200)
+		}
+		// The join drops the latest reply of each topic, so each execution needs more rows than its batch has.
+		s.exec("DELETE FROM topic WHERE id % 2 = 0 AND id <= 400")
+		s.want("SELECT sum(l.at) FROM topic o, LATERAL ("+latest+") l WHERE o.id <= 200", "19900")
+	})
+}
+
+func TestCorrelatedColocatedJoinIsBatched(t *testing.T) {
+	testcluster.Run(t, testCorrelatedColocatedJoinIsBatched)
+}
+
+func testCorrelatedColocatedJoinIsBatched(t *testing.T) {
+	s := startNode(t)
+	s.exec(`CREATE TABLE shelf (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE box (id int PRIMARY KEY, shelf int NOT NULL CONSTRAINT on_shelf REFERENCES shelf) WITH ('placement.follow' = 'on_shelf');
+		CREATE TABLE item (id int PRIMARY KEY, box int NOT NULL CONSTRAINT in_box REFERENCES box) WITH ('placement.follow' = 'in_box');
+		CREATE INDEX ON item (box)`)
+	s.exec(`INSERT INTO shelf SELECT generate_series(0, 9); INSERT INTO box SELECT g, g % 10 FROM generate_series(1, 2000) g;
+		INSERT INTO item SELECT g, (g + 1) / 2 FROM generate_series(1, 4000) g`)
+	s.awaitIndexBuilds()
+	s.exec("ANALYZE")
+	const sql = `SELECT sum(l.shelf) FROM generate_series(1, 200) g,
+		LATERAL (SELECT b.shelf FROM item i JOIN box b ON b.id = i.box WHERE i.box = g ORDER BY i.id DESC LIMIT 1) l`
+	s.want(sql, "900")
+	s.wantAtMost(sql, "Round Trips", 40)
+}
+
 // The outer rows have two distinct values, and no index serves the condition.
 func TestLateralRowsAreCached(t *testing.T) {
 	forEachForum(t, func(s session, _ int) {

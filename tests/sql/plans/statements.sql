@@ -385,3 +385,7 @@ SELECT p.id FROM posts p WHERE p.status = 'flagged' AND EXISTS (SELECT FROM user
 
 -- name: report/not_exists_of_unconnected_tables
 SELECT p.id FROM posts p WHERE p.status = 'flagged' AND NOT EXISTS (SELECT FROM users u, comments c WHERE u.id = p.author_id AND u.active AND c.post_id = p.id) ORDER BY 1;
+
+-- name: report/correlated_join_with_inequality
+SELECT p.id, (SELECT count(c.id) FROM posts later JOIN comments c ON c.post_id = later.id WHERE later.author_id = p.author_id AND later.created_at >= p.created_at)
+FROM posts p WHERE p.id <= 100 ORDER BY 1;

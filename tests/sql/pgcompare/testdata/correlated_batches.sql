@@ -90,5 +90,20 @@ SELECT p.id, c.* FROM cb_parent p LEFT JOIN LATERAL (SELECT note, at FROM cb_chi
 SELECT p.id, count(c.note) FROM cb_parent p, LATERAL (SELECT note FROM cb_child WHERE id > p.grp ORDER BY id OFFSET 1) c GROUP BY 1 ORDER BY 1;
 SELECT p.id, c.t FROM (VALUES (1, 1.0), (2, 1.00), (3, 1.0)) p (id, n), LATERAL (SELECT max(p.n::text || note) AS t FROM cb_child) c ORDER BY 1;
 SELECT id, (SELECT sum(c.n) FROM cb_line l, LATERAL (SELECT count(*) AS n FROM cb_child WHERE at % 4 = l.qty OR at < p.id) c WHERE l.parent < 3) FROM cb_parent p ORDER BY id;
+-- Inequalities with the outer row are checked outside the batch, and the lookups of a join are batched too.
+SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id AND at > p.grp * 30 AND at <= p.id + 60 AND id <> p.id ORDER BY at, id) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT id FROM cb_child WHERE parent = p.id AND (at >= p.grp OR code = p.code) ORDER BY id) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT no FROM cb_line WHERE parent = p.id AND no > p.id AND qty <> p.grp ORDER BY no) FROM cb_parent p ORDER BY id;
+SELECT id, (SELECT sum(qty) FROM cb_child c JOIN cb_line l ON l.parent = c.at WHERE c.parent = p.id AND c.at >= p.id) FROM cb_parent p ORDER BY id;
+SET enable_hashjoin = off;
+SET enable_mergejoin = off;
+SELECT id, (SELECT sum(qty) FROM cb_child c JOIN cb_line l ON l.parent = c.at WHERE c.parent = p.id AND c.at >= p.id) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT ARRAY[c.id, d.id] FROM cb_child c LEFT JOIN cb_child d ON d.at = c.grp AND d.id > p.id WHERE c.parent = p.id ORDER BY 1) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT e.note FROM cb_child c JOIN cb_child d ON d.id = c.at JOIN cb_child e ON e.id = d.at WHERE c.parent = p.id ORDER BY 1) FROM cb_parent p ORDER BY id;
+SELECT id, ARRAY(SELECT id FROM cb_child c WHERE parent = p.id AND EXISTS (SELECT FROM cb_line WHERE parent = c.at) ORDER BY 1) FROM cb_parent p ORDER BY id;
+SELECT p.id, l.* FROM cb_parent p LEFT JOIN LATERAL (SELECT c.id, d.note FROM cb_child c JOIN cb_child d ON d.id = c.at
+  WHERE c.parent = p.id ORDER BY c.at DESC, c.id DESC LIMIT 2) l ON true ORDER BY 1, 2;
+RESET enable_hashjoin;
+RESET enable_mergejoin;
 DROP VIEW cb_view;
 DROP TABLE cb_parent, cb_child, cb_line;
