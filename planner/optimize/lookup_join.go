@@ -256,6 +256,11 @@ func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *re
 		}
 	}
 	t := l.rel.(*logical.Table)
+	if !kind.LeftOnly() {
+		if err := j.avoidCommonKey(left, l, scan.Access); err != nil {
+			return nil, err
+		}
+	}
 	if err := j.projectScan(right, t, scan, here); err != nil {
 		return nil, err
 	}
@@ -263,6 +268,26 @@ func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *re
 		limitEachKey(scan, &plan.Limit{Count: oneRow()}, arrays...)
 	}
 	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
+}
+
+// avoidCommonKey makes the access path of a lookup join use the index that serves the conditions of l, if the few keys of the
+// left side may have far more rows. The keys are unknown, and one may be that of the largest tenant. The index is chosen if it
+// loses a smaller factor against average keys than it gains against the most common one.
+func (j *joinPlanner) avoidCommonKey(left *subplan, l *relationLeaf, a *plan.Access) error {
+	e := j.planner.estimator(a.Table)
+	worst := e.rowsOfCommonestKey(a)
+	if worst < requestCost || left.rows > defaultArrayKeys || a.Entries != nil {
+		return nil
+	}
+	own, err := j.scanWith(l)
+	if err != nil || own.Access.Lookup == nil {
+		return err
+	}
+	usual, rows := left.rows*e.access(a)/defaultArrayKeys, e.lookup(own.Access.Lookup)
+	if 2*rows < worst && rows*rows < usual*worst {
+		a.Lookup = own.Access.Lookup
+	}
+	return nil
 }
 
 // limitMatches is called for a stage whose first rows, in any order, are the result of a query. If the stage is a lookup join

@@ -62,6 +62,15 @@ INSERT INTO promotions SELECT g, tstzrange(at, at + interval '90 minutes')
   FROM generate_series(1, :rows) g, LATERAL (SELECT timestamptz '2024-01-01 00:00+00' + g * interval '1 hour') t (at);
 CREATE INDEX ON promotions USING gist (during);
 
+-- The first account has half of the invoices.
+CREATE TABLE accounts (id int PRIMARY KEY, name text NOT NULL UNIQUE);
+INSERT INTO accounts SELECT g, 'account' || g FROM generate_series(1, :rows / 50) g;
+CREATE TABLE invoices (id bigint PRIMARY KEY, account_id int NOT NULL, issued_at timestamptz NOT NULL);
+INSERT INTO invoices SELECT g, CASE WHEN g % 2 = 0 THEN 1 ELSE 1 + g / 2 % (:rows / 50) END, timestamptz '2024-01-01 00:00+00' - g * interval '1 minute'
+  FROM generate_series(1, 2 * :rows) g;
+CREATE INDEX ON invoices (account_id);
+CREATE INDEX ON invoices (issued_at);
+
 ALTER TABLE posts ADD FOREIGN KEY (author_id) REFERENCES users;
 ALTER TABLE comments ADD FOREIGN KEY (post_id) REFERENCES posts ON DELETE CASCADE;
 ALTER TABLE post_tags ADD FOREIGN KEY (post_id) REFERENCES posts ON DELETE CASCADE;
@@ -73,4 +82,4 @@ CREATE VIEW post_details AS SELECT p.id, p.slug, p.created_at, a.name AS author,
   (SELECT count(*) FROM comments c WHERE c.post_id = p.id) AS comments
   FROM posts p JOIN users a ON a.id = p.author_id LEFT JOIN users e ON e.id = p.editor_id;
 
-ANALYZE users, posts, comments, tags, post_tags, orders, archived_orders, jobs, events, promotions
+ANALYZE users, posts, comments, tags, post_tags, orders, archived_orders, jobs, events, promotions, accounts, invoices

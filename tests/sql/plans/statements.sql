@@ -389,3 +389,6 @@ SELECT p.id FROM posts p WHERE p.status = 'flagged' AND NOT EXISTS (SELECT FROM 
 -- name: report/correlated_join_with_inequality
 SELECT p.id, (SELECT count(c.id) FROM posts later JOIN comments c ON c.post_id = later.id WHERE later.author_id = p.author_id AND later.created_at >= p.created_at)
 FROM posts p WHERE p.id <= 100 ORDER BY 1;
+
+-- name: report/large_tenant_by_name
+SELECT i.id FROM invoices i JOIN accounts a ON a.id = i.account_id WHERE a.name = 'account1' AND i.issued_at > '2023-12-31 23:00+00' ORDER BY 1;
