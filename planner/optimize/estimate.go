@@ -270,9 +270,12 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 	case *logical.ComputedRows:
 		return j.planner.computedRows(r.Stage)
 	case *logical.Subquery:
-		return j.queryRows(r.Query)
+		if len(r.Params) > 0 {
+			return j.queryRows(r.Query)
+		}
+		return j.memoizedRows(r.Query, j.nestedRows)
 	case *logical.SetOperation:
-		return j.memoizedRows(r.Left, j.branchRows) + j.memoizedRows(r.Right, j.branchRows)
+		return j.memoizedRows(r.Left, j.nestedRows) + j.memoizedRows(r.Right, j.nestedRows)
 	case *logical.Windows:
 		return j.queryRows(r.Query)
 	case *logical.WithScope:
@@ -282,7 +285,7 @@ func (j *joinPlanner) relationRows(r logical.Relation) float64 {
 		case r.Working: // a low estimate is safer, because a full scan would be repeated in each iteration
 			return min(j.memoizedRows(w.Base, j.queryRows), defaultArrayRows)
 		case w.Query != nil:
-			return j.memoizedRows(w.Query, j.queryRows)
+			return j.memoizedRows(w.Query, j.nestedRows)
 		case w.Base != nil:
 			return max(j.memoizedRows(w.Base, j.queryRows), defaultArrayRows)
 		}
@@ -341,8 +344,8 @@ func (p *Planner) seriesRows(s *plan.Series) (rows float64, known bool) {
 	return max(math.Floor((args[1]-args[0])/args[2])+1, 1), args[2] != 0
 }
 
-// memoizedRows caches the estimate of a WITH query or of an input of a set operation. Without the cache, a chain of WITH queries that
-// each reference the previous one twice would take exponential time, and a chain of set operations quadratic time.
+// memoizedRows caches the estimate of a nested query. Without the cache, a chain of WITH queries that each reference the previous
+// one twice would take exponential time, and a chain of set operations quadratic time.
 func (j *joinPlanner) memoizedRows(q *logical.Select, estimate func(*logical.Select) float64) float64 {
 	p := j.planner
 	rows, known := p.rowEstimates[q]
@@ -356,12 +359,12 @@ func (j *joinPlanner) memoizedRows(q *logical.Select, estimate func(*logical.Sel
 	return rows
 }
 
-// branchRows is queryRows for an input of a set operation. If the estimate may decide a join, and the input has joins of its own,
-// it is planned on trial.
-func (j *joinPlanner) branchRows(q *logical.Select) float64 {
+// nestedRows is queryRows for a subquery in FROM, a WITH query or an input of a set operation. If the estimate may decide a join,
+// and the query has joins of its own, it is planned on trial.
+func (j *joinPlanner) nestedRows(q *logical.Select) float64 {
 	_, joins := q.From.(*logical.Join)
 	joins = joins || expr.HasSubquery(q.Where)
-	if !joins || q.Grouped || q.Limit != nil || len(j.leaves) < 2 || !j.planner.mayTryPlans() {
+	if !joins || q.Grouped && len(q.Groups) == 0 || q.Limit != nil || len(j.leaves) < 2 || !j.planner.mayTryPlans() {
 		return j.queryRows(q)
 	}
 	t, err := j.planner.tryPlan(func() (*subplan, error) {

@@ -392,3 +392,8 @@ FROM posts p WHERE p.id <= 100 ORDER BY 1;
 
 -- name: report/large_tenant_by_name
 SELECT i.id FROM invoices i JOIN accounts a ON a.id = i.account_id WHERE a.name = 'account1' AND i.issued_at > '2023-12-31 23:00+00' ORDER BY 1;
+
+-- name: report/join_to_grouped_join
+WITH chosen AS MATERIALIZED (SELECT post_id, user_id FROM comments WHERE id IN (5, 6, 7)),
+  counted AS (SELECT c.post_id, count(u.id) AS n FROM chosen c LEFT JOIN users u ON u.id = c.user_id GROUP BY c.post_id)
+SELECT p.slug, r.n FROM counted r JOIN posts p ON p.id = r.post_id ORDER BY 1;
