@@ -260,6 +260,7 @@ func (n *Node) startAllocator(context.Context) error {
 		Catalog: n.view.Cache, Logger: n.log.With("part", "allocator"),
 		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle, Usage: n.monitor.Usage,
 		PinnedGroup: n.view.Oracle.PinnedGroup,
+		DiskFull:    func(node object.NodeID) bool { return n.stores.allDisks.Of(node).LacksSpace() },
 		Probe: func(ctx context.Context, node object.NodeID) (allocator.Report, error) {
 			return rpc.Call[allocator.Report](ctx, n.peers, node, rpc.MethodLedGroups, nil)
 		},

@@ -93,6 +93,8 @@ func (c *testCluster) silence(node object.NodeID, d time.Duration) {
 
 func (c *testCluster) kill(node object.NodeID) { c.silence(node, c.Cluster.Settings.DeadNodeTimeout) }
 
+func (c *testCluster) fillDisk(node object.NodeID) { c.DiskFull = map[object.NodeID]bool{node: true} }
+
 // fail stops a node's replica of the first Raft group.
 func (c *testCluster) fail(node object.NodeID, ago time.Duration) {
 	c.Failed = map[Replica]time.Time{{0, node}: c.Now.Add(-ago)}

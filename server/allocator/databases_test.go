@@ -210,3 +210,20 @@ func TestPinsAndLostNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveWaitsForDiskSpace(t *testing.T) {
+	s := newSimulation(t, newTestCluster("a b c").found(0, 0))
+	s.addDatabases(catalog.Usage{})
+	s.join("d")
+	s.fillDisk("d")
+	s.move(0, "d")
+	plan := s.converge()
+	if len(plan.Pending) != 1 || plan.Pending[0].Detail != "the disk of node d is full" {
+		t.Errorf("the plan is:\n%s\nwant only a move that waits for the disk", summary(plan))
+	}
+	s.DiskFull = nil
+	s.converge()
+	if leader := s.leaderOf(0); leader != "d" {
+		t.Errorf("node %s leads the database after space was freed, want d", leader)
+	}
+}

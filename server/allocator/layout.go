@@ -26,6 +26,8 @@ type node struct {
 	region, zone string
 	// dead means that the node has been silent for DeadNodeTimeout and is not draining.
 	dead bool
+	// diskFull means that the node must not get a new replica. See State.DiskFull.
+	diskFull bool
 	// reserved means that a placement group is pinned to the node. See resolvePins.
 	reserved bool
 	// stored is the total weight of the Raft groups that the node will hold after the operations in progress.
@@ -40,7 +42,7 @@ func (n *node) stays() bool { return n.State != catalog.NodeDecommissioning }
 // lost reports whether a recovery has left the node behind. Its replicas are listed, but do not vote.
 func (n *node) lost() bool { return n.DataDirID == membership.LostDataDirID }
 
-// available reports whether the node can take a new replica.
+// available reports whether the node responds and is not in maintenance.
 func (n *node) available() bool { return n.Live && n.State == catalog.NodeActive }
 
 type raftGroup struct {
@@ -80,7 +82,7 @@ func newLayout(s State) *layout {
 		if record.State == catalog.NodeRemoved {
 			continue
 		}
-		n := &node{Node: record, region: record.Labels["region"], zone: record.Labels["zone"]}
+		n := &node{Node: record, region: record.Labels["region"], zone: record.Labels["zone"], diskFull: s.DiskFull[record.Name]}
 		var known bool
 		if n.Liveness, known = s.Liveness[n.Name]; !known {
 			n.Since = s.Now
@@ -247,7 +249,7 @@ func (g *raftGroup) unmetRequirement(n *node) map[string]string {
 // candidates returns the nodes that can take a new replica of g.
 func (l *layout) candidates(g *raftGroup) (nodes []*node) {
 	for _, n := range l.nodes {
-		if n.available() && g.Replica(n.Name) == nil && g.allows(n) {
+		if n.available() && !n.diskFull && g.Replica(n.Name) == nil && g.allows(n) {
 			nodes = append(nodes, n)
 		}
 	}

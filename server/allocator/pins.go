@@ -138,6 +138,8 @@ func (d *decision) followPin(p *pin) {
 		if p.Moving {
 			d.report(arrival, waiting("node %s is not responding; the step is canceled after %s of silence", n.Name, d.settings.DeadNodeTimeout))
 		}
+	case n.diskFull && g.Replica(n.Name) == nil:
+		d.report(arrival, blocked("the disk of node %s is full", n.Name))
 	case p.Group != "" && p.needsPartition():
 		d.dedicatePartition(p)
 	case d.needsSplit(p) && p.needsPartition():

@@ -26,6 +26,9 @@ type State struct {
 	Leaders map[object.RaftGroupID]Leader
 	// Failed says since when each replica that has stopped with an error has been in that state.
 	Failed map[Replica]time.Time
+	// DiskFull lists the nodes that lack disk space. A new replica there would reject the writes of its Raft group, or never
+	// catch up.
+	DiskFull map[object.NodeID]bool
 	// Departing lists the nodes that are draining their clients, and will then remove themselves. See Removable.
 	Departing map[object.NodeID]bool
 	Now       time.Time

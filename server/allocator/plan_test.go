@@ -104,6 +104,14 @@ func TestDecide(t *testing.T) {
 		{"the new node lacks a new requirement", "a/eu b/eu c/eu d/us", "a b -c +d", func(c *testCluster) { c.require(1, "eu") }, `
 			start 0: cancel the step to move the replica on node c to node d | node d lacks the required labels region=eu`},
 
+		{"a full disk gets no replica for the balance", "a b c d", "a b c, b a c", func(c *testCluster) { c.fillDisk("d") }, ""},
+		{"a repair avoids a full disk", "a b c d e", "a b c", func(c *testCluster) { c.kill("c"); c.fillDisk("d") }, `
+			start 0: move the replica on node c to node e | node c has not responded for 5m0s`},
+		{"the spare node's disk is full", "a b c d", "a b c", func(c *testCluster) { c.kill("c"); c.fillDisk("d") }, `
+			blocked 0: move the replica on node c to another node | node c has not responded for 5m0s | node d could take a replica, but its disk is full`},
+		{"the new node's disk fills up", "a b c d", "a b -c +d", func(c *testCluster) { c.fillDisk("d") }, `
+			start 0: cancel the step to move the replica on node c to node d | the disk of node d is full`},
+
 		{"a requirement moves a replica", "a/eu b/eu c/us d/us e/eu", "a b c", func(c *testCluster) { c.require(1, "eu") }, `
 			start 0: move the replica on node c to node e | node c lacks the required labels region=eu`},
 		{"a repair never leaves the region", "a/eu b/eu c/eu d/us", "a b c", func(c *testCluster) { c.require(1, "eu"); c.kill("c") }, `

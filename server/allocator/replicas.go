@@ -67,6 +67,8 @@ func (d *decision) reviseOperation(g *raftGroup) {
 			reason = fmt.Sprintf("node %s is %s", n.Name, n.State)
 		case !g.allows(n):
 			reason = requirementReason(g, n)
+		case n.diskFull:
+			reason = fmt.Sprintf("the disk of node %s is full", n.Name)
 		default:
 			continue
 		}
@@ -142,6 +144,8 @@ func (d *decision) noCandidateObstacle(g *raftGroup) obstacle {
 			return blocked("node %s could take a replica, but is draining", n.Name)
 		case !n.Live:
 			return blocked("node %s could take a replica, but is not responding", n.Name)
+		case n.diskFull:
+			return blocked("node %s could take a replica, but its disk is full", n.Name)
 		}
 	}
 	if len(g.requirements) > 1 {

@@ -39,6 +39,8 @@ type Config struct {
 	FollowsOracle func() bool
 	// Probe asks a node, which may be this one, for its report.
 	Probe func(ctx context.Context, node object.NodeID) (Report, error)
+	// DiskFull reports whether a node lacks disk space.
+	DiskFull func(object.NodeID) bool
 	// Usage measures the size and load of the whole cluster.
 	Usage func(context.Context) (catalog.Weights, error)
 	// PinnedGroup returns the ID of the placement group of a pin, or "" if this node does not know it.
@@ -223,9 +225,11 @@ func (r *Runner) observe(ctx context.Context) State {
 	r.sampleUsage(ctx)
 	calls.Wait()
 	s := State{Leaders: make(map[object.RaftGroupID]Leader), Failed: make(map[Replica]time.Time), Samples: r.usage.samples, Now: time.Now()}
+	s.DiskFull = make(map[object.NodeID]bool)
 	responded := make(map[object.NodeID]bool)
 	for i, node := range nodes {
 		responded[node] = errs[i] == nil
+		s.DiskFull[node] = r.cfg.DiskFull(node)
 		for _, l := range reports[i].Leads {
 			if l.Term >= s.Leaders[l.RaftGroup].Term {
 				s.Leaders[l.RaftGroup] = l

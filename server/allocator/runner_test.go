@@ -34,7 +34,8 @@ func startRunner(nodes string) *runnerFixture {
 	f := &runnerFixture{snap: &catalog.Snapshot{Cluster: *c.Cluster, Partitions: c.Partitions}, term: 1}
 	f.Runner = NewRunner(Config{
 		Catalog: f, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
-		Usage: func(context.Context) (none catalog.Weights, err error) { return none, nil },
+		Usage:    func(context.Context) (none catalog.Weights, err error) { return none, nil },
+		DiskFull: func(object.NodeID) bool { return false },
 		LeadsOracle: func() (uint64, bool) {
 			f.mu.Lock()
 			defer f.mu.Unlock()

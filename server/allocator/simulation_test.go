@@ -90,7 +90,7 @@ func (s *simulation) checkPlan(plan Plan) {
 			moves++
 		}
 		for _, r := range g.Replicas[len(old.Replicas):] {
-			if n := before.byName[r.Node]; !n.available() || !g.allows(n) || old.Replica(r.Node) != nil || r.ID <= s.Cluster.LastReplicaID {
+			if n := before.byName[r.Node]; !n.available() || n.diskFull || !g.allows(n) || old.Replica(r.Node) != nil || r.ID <= s.Cluster.LastReplicaID {
 				fail("Raft group %d must not get replica %+v", g.ID, r)
 			}
 		}

@@ -119,3 +119,33 @@ func testStarvedReplicaRejectsNoWrite(t *testing.T) {
 		t.Error("the replica has not caught up")
 	}
 }
+
+// The operator stops a full node, and starts it again after the cluster has replaced its replicas.
+func TestFullNodeGetsNoReplica(t *testing.T) { testcluster.Run(t, testFullNodeGetsNoReplica) }
+
+func testFullNodeGetsNoReplica(t *testing.T) {
+	c := testcluster.Start(t, 4)
+	c.Settle()
+	conn, full := harness.Connect(t, c.Nodes[0]), c.Nodes[3]
+	harness.MustExec(t, conn, "CREATE TABLE spread WITH (placement = 'hash') AS SELECT generate_series(1, 100) AS n")
+	harness.MustExec(t, conn, "ALTER CLUSTER SET (dead_node_timeout = '15s')")
+	replicas := fmt.Sprintf("SELECT count(*) FROM ssmr.raft_groups WHERE '%s' = ANY (replicas)", full.Name)
+	full.Kill()
+	time.Sleep(time.Minute)
+
+	full.SetDisk("reserve")
+	full.Start()
+	for range 30 {
+		time.Sleep(time.Second)
+		harness.MustExec(t, conn, "UPDATE spread SET n = n + 1")
+	}
+	if got := count(t, c.Nodes[0], replicas); got != 0 {
+		t.Errorf("the full node has %d replicas, want none", got)
+	}
+
+	full.SetDisk("")
+	time.Sleep(30 * time.Second)
+	if count(t, c.Nodes[0], replicas) == 0 {
+		t.Error("the node has no replica after space was freed")
+	}
+}
