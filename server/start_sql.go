@@ -319,7 +319,7 @@ func (n *Node) startBackgroundWork(ctx context.Context) error {
 	n.life.run("statistics sweeper", n.sweepStatistics)
 	n.life.run("table statistics", n.sql.executor.Statistics().Run)
 	n.life.run("temporary table sweeper", func(ctx context.Context) { sessions.SweepTemporaryTables(ctx, n.cfg.Node, n.view.Cache, n.sql.planner) })
-	n.life.run("peer watchers", health.NewPeerWatcher(n.peers, n.dir, n.replicas.host, n.formation, &n.reports.probes, n.log).Run)
+	n.life.run("peer watchers", health.NewPeerWatcher(n.peers, n.dir, n.replicas.host, n.formation, n.view, &n.reports.probes, n.log).Run)
 	n.reports.leadership = health.WatchLeadership(ctx, n.cfg.Node, n.replicas.host, n.view.PartitionsOf, n.log)
 	n.life.onClose("leadership logger", n.reports.leadership.Close)
 	n.life.run("placement group rebalancer", n.sql.rebalancer.Run)

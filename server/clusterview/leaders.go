@@ -2,6 +2,7 @@ package clusterview
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
@@ -23,7 +24,33 @@ func (v *View) outage(id object.RaftGroupID) time.Duration {
 	if since, down := v.Oracle.OutageSince(); down && id == object.OracleRaftGroup {
 		return time.Since(since)
 	}
-	return 0
+	return v.majoritySilentFor(id)
+}
+
+// ObservePeer records whether another node has answered a ping.
+func (v *View) ObservePeer(node object.NodeID, answered bool) {
+	if answered {
+		v.silentSince.Delete(node)
+	} else {
+		v.silentSince.LoadOrStore(node, time.Now())
+	}
+}
+
+// majoritySilentFor returns for how long most nodes of a Raft group have answered no ping. It lets a node without a replica
+// recognize an outage.
+func (v *View) majoritySilentFor(id object.RaftGroupID) time.Duration {
+	g := v.cfg.Peers.Members.Record().RaftGroup(id)
+	if g == nil || len(g.Replicas) == 0 {
+		return 0
+	}
+	silences := make([]time.Duration, len(g.Replicas))
+	for i, r := range g.Replicas {
+		if since, silent := v.silentSince.Load(r.Node); silent {
+			silences[i] = time.Since(since.(time.Time))
+		}
+	}
+	slices.Sort(silences)
+	return silences[(len(silences)-1)/2]
 }
 
 // PollOracle calls the oracle periodically while this node does not vote in its Raft group. The node thereby learns the

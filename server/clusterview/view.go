@@ -9,6 +9,7 @@ package clusterview
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -49,6 +50,8 @@ type View struct {
 
 	cfg   Config
 	ready atomic.Pointer[oracle.Cache] // same as Cache, for components that start before it
+	// silentSince maps each node that does not answer pings to the time.Time of the first unanswered one.
+	silentSince sync.Map
 }
 
 // New returns a view that knows no partitions yet.

@@ -23,6 +23,11 @@ type Introducer interface {
 	IntroduceTo(context.Context, object.NodeID) (formation.Introduction, error)
 }
 
+// PeerObserver receives the result of each ping. See clusterview.View.
+type PeerObserver interface {
+	ObservePeer(node object.NodeID, answered bool)
+}
+
 // PeerWatcher logs when a peer or one of its replicas becomes unresponsive, and when it recovers. The cluster keeps
 // running during such an outage, but its fault tolerance is reduced. It also detects that the peers cannot reach this node.
 type PeerWatcher struct {
@@ -30,19 +35,20 @@ type PeerWatcher struct {
 	dir        *datadir.Dir
 	host       *replication.Host
 	introducer Introducer
+	observer   PeerObserver
 	inbound    *inboundMonitor
 	log        *slog.Logger
 }
 
 // NewPeerWatcher starts answering the pings of other nodes. It keeps probes.Unreachable up to date.
-func NewPeerWatcher(peers *rpc.Peers, dir *datadir.Dir, host *replication.Host, introducer Introducer, probes *Probes, log *slog.Logger) *PeerWatcher {
+func NewPeerWatcher(peers *rpc.Peers, dir *datadir.Dir, host *replication.Host, introducer Introducer, observer PeerObserver, probes *Probes, log *slog.Logger) *PeerWatcher {
 	epoch := dir.Identity().Epoch()
 	inbound := newInboundMonitor(&probes.Unreachable, log)
 	peers.Transport.HandleInline(rpc.MethodAlive, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		inbound.pingReceived()
 		return []byte(epoch), nil
 	})
-	return &PeerWatcher{peers: peers, dir: dir, host: host, introducer: introducer, inbound: inbound, log: log}
+	return &PeerWatcher{peers: peers, dir: dir, host: host, introducer: introducer, observer: observer, inbound: inbound, log: log}
 }
 
 // Run pings all peers until ctx ends.
@@ -64,6 +70,7 @@ func (w *PeerWatcher) watchPeer(ctx context.Context, node object.NodeID) {
 		answered := err == nil && sameEpoch
 		p.observeNode(time.Now(), answered)
 		w.inbound.pingSent(node, answered)
+		w.observer.ObservePeer(node, answered)
 		p.observeReplicas(time.Now(), w.replicaContacts(node))
 		if err != nil || !p.introduced || !sameEpoch { // one of the two member lists may be stale
 			_, visit := w.introducer.IntroduceTo(ctx, node)
