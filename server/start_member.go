@@ -29,6 +29,9 @@ func (n *Node) openClientPort(context.Context) (err error) {
 	if n.ports, err = ports.New(&n.cfg.Config, n.log); err != nil {
 		return err
 	}
+	if n.ports.Certificates != nil {
+		n.life.run("certificate watcher", n.ports.Certificates.Watch)
+	}
 	n.ports.ListenWith(n.cfg.Env.Listen)
 	l, err := n.ports.SQL.Listen()
 	if err != nil {

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io/fs"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -176,5 +178,38 @@ func TestRenewedCertificateIsReloaded(t *testing.T) {
 	}
 	if k.current().own.Leaf.SerialNumber == was {
 		t.Error("the renewed certificate was not reloaded")
+	}
+}
+
+func TestExpiryIsLoggedWithoutConnections(t *testing.T) {
+	synctest.Test(t, testExpiryIsLoggedWithoutConnections)
+}
+
+func testExpiryIsLoggedWithoutConnections(t *testing.T) {
+	const day = 24 * time.Hour
+	dir, expiry := filepath.Join(t.TempDir(), "certs"), time.Now().Add(40*day)
+	ca, err := CreateAuthority(dir, expiry)
+	if err == nil {
+		err = ca.IssueNode("n1", nil, expiry)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log bytes.Buffer
+	k, err := Load(files(dir, "n1"), slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []struct {
+		until         time.Duration // relative to the expiry
+		soon, expired int
+	}{{-31 * day, 0, 0}, {-time.Minute, 30, 0}, {time.Hour, 0, 1}, {2*day + time.Hour, 0, 2}} {
+		ctx, cancel := context.WithDeadline(t.Context(), expiry.Add(want.until))
+		k.Watch(ctx)
+		cancel()
+		if strings.Count(log.String(), "expires soon") != want.soon || strings.Count(log.String(), "has expired") != want.expired {
+			t.Errorf("until %s: want %d warnings and %d errors, got:\n%s", want.until, want.soon, want.expired, &log)
+		}
+		log.Reset()
 	}
 }

@@ -2,6 +2,7 @@ package certs
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,11 +11,14 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 // reloadCheckInterval is the minimum time between checks for changed files. A certificate that expires within
-// expiryWarningPeriod causes one warning per expiryWarningInterval.
+// expiryWarningPeriod causes one warning per expiryWarningInterval. watchInterval is the time between the checks of Watch.
 const (
+	watchInterval         = 10 * time.Minute
 	reloadCheckInterval   = time.Second
 	expiryWarningInterval = 24 * time.Hour
 	expiryWarningPeriod   = 30 * 24 * time.Hour
@@ -40,7 +44,7 @@ type Reloader struct {
 	active            *certBundle
 	lastCheck         time.Time // when the files were last checked for changes
 	failedFingerprint string    // of the files that last failed to load, to log the error only once
-	lastWarning       time.Time
+	lastWarning       time.Time // when the expiry was last logged
 }
 
 // certBundle is the parsed content of the certificate files.
@@ -133,11 +137,27 @@ func (k *Reloader) current() *certBundle {
 	return k.active
 }
 
-// warnIfExpiring logs a warning if the certificate expires soon. k.mu must be held, unless k is not shared yet.
+// Watch checks the files and their expiry until ctx ends. Otherwise only new connections would cause a check, and the
+// connections between nodes can outlast a certificate.
+func (k *Reloader) Watch(ctx context.Context) {
+	for backoff.Sleep(ctx, watchInterval) {
+		k.current()
+	}
+}
+
+// warnIfExpiring logs a warning if the certificate expires soon, and an error if it has expired. k.mu must be held, unless
+// k is not shared yet.
 func (k *Reloader) warnIfExpiring() {
-	if until := k.active.own.Leaf.NotAfter; time.Until(until) < expiryWarningPeriod && time.Since(k.lastWarning) > expiryWarningInterval {
-		k.lastWarning = time.Now()
-		k.log.Warn("certificate expires soon", "file", k.files.Certificate, "until", until)
+	file, until := k.files.Certificate, k.active.own.Leaf.NotAfter
+	now := time.Now()
+	due := now.Sub(k.lastWarning) > expiryWarningInterval
+	switch {
+	case now.After(until) && (due || !k.lastWarning.After(until)):
+		k.lastWarning = now
+		k.log.Error("certificate has expired; new connections fail until it is renewed", "file", file, "until", until)
+	case due && until.Sub(now) < expiryWarningPeriod:
+		k.lastWarning = now
+		k.log.Warn("certificate expires soon", "file", file, "until", until)
 	}
 }
 
