@@ -231,7 +231,7 @@ func (s *Session) beginCall(ctx context.Context) (context.Context, func()) {
 	s.functions.StatementTime = datum.Micros(s.frame.Began)
 	s.enterBlock()
 	s.settings.Derived.Format.Now = s.functions.TransactionTime
-	ctx = retry.WithBudget(waits.WithSession(ctx, s.conn.PID))
+	ctx = retry.WithBudget(waits.WithStatus(ctx, s.conn.PID, s.conn.Activity.Waits()))
 	if s.settings.Derived.Timeout <= 0 {
 		s.frame.Ctx = ctx
 		return ctx, s.endCall

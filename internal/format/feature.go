@@ -52,6 +52,9 @@ var ReadsOfHeldTables = Feature{13}
 // Jobs lets a session report all builds of its statement, and lets CANCEL JOB address one statement of a session.
 var Jobs = Feature{13}
 
+// WaitEvents lets a session report what it is waiting for, other than locks.
+var WaitEvents = Feature{13}
+
 // UnneededRows lets a partition skip the rows of an OFFSET, and apply a limit to each key of a read. See command.Read.Unneeded.
 var UnneededRows = Feature{13}
 

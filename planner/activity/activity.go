@@ -5,7 +5,9 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -66,6 +68,10 @@ func (r *Registry) List(snap *catalog.Snapshot) []pgcatalog.Activity {
 				info.User = role.Name
 			}
 		}
+		if snap.Cluster.Has(format.WaitEvents) {
+			wait := e.waits.Current()
+			info.WaitType, info.WaitEvent = wait.Type, wait.Event
+		}
 		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") || lexer.MayHoldCredentials(info.Query) {
 			info.Query = lexer.Redact(info.Query, "password")
 		}
@@ -78,8 +84,17 @@ func (r *Registry) List(snap *catalog.Snapshot) []pgcatalog.Activity {
 type Entry struct {
 	pid   uint32
 	login object.RoleID
+	waits waits.Status
 	mu    sync.Mutex // guards info
 	info  pgcatalog.Activity
+}
+
+// Waits returns the status in which the session's statements record their waits. It returns nil if e is nil.
+func (e *Entry) Waits() *waits.Status {
+	if e == nil {
+		return nil
+	}
+	return &e.waits
 }
 
 // maxQueryBytes is the length at which queries are truncated.

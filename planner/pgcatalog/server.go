@@ -262,6 +262,9 @@ type Activity struct {
 	Query         string `json:"query"`   // the current or most recent query
 	QueryBegan    int64  `json:"query_began"`
 	InTransaction int64  `json:"in_transaction"` // transaction start time; 0 outside a transaction
+	// WaitType and WaitEvent describe a wait for anything but a lock. They need format.WaitEvents.
+	WaitType  string `json:"wait_type,omitempty"`
+	WaitEvent string `json:"wait_event,omitempty"`
 	// Transaction is the ID of the current or most recent transaction, as it appears in locks.
 	Transaction object.TransactionID `json:"transaction"`
 	// Building is the progress of the session's index or constraint build, or nil if none is running.
@@ -465,9 +468,12 @@ func pgStatActivity(r *rowEmitter) {
 			r.set("query_start", timestampOrNull(s.QueryBegan))
 			r.set("state_change", timestampOrNull(s.Changed))
 			r.set("state", text(s.State))
-			if kind := awaited[s.PID]; kind != "" && s.State == activeState {
-				r.set("wait_event_type", text("Lock"))
-				r.set("wait_event", text(kind))
+			if kind := awaited[s.PID]; kind != "" {
+				s.WaitType, s.WaitEvent = "Lock", kind
+			}
+			if s.WaitEvent != "" && s.State == activeState {
+				r.set("wait_event_type", text(s.WaitType))
+				r.set("wait_event", text(s.WaitEvent))
 			}
 			r.set("query", text(s.Query))
 			if r.set("backend_type", text("client backend")); s.Replication {

@@ -10,5 +10,6 @@
 // Waits can nest, and can overlap on several goroutines. Each instant is attributed only to the most specific [Event]
 // that is in progress, so the totals never add up to more than the elapsed time.
 //
-// [WithSession] tells a lock table which session waits, for pg_locks and pg_blocking_pids.
+// [WithSession] tells a lock table which session waits, for pg_locks and pg_blocking_pids. A [Status] shows the
+// current wait in pg_stat_activity, even without a Recorder.
 package waits

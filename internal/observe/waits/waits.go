@@ -69,13 +69,17 @@ func From(ctx context.Context) *Recorder {
 
 // Wait is a wait that is in progress.
 type Wait struct {
-	r     *Recorder
-	event Event
+	r      *Recorder
+	status *Status
+	event  Event
 }
 
 // Begin starts a wait. The caller must call End exactly once.
 func Begin(ctx context.Context, event Event) Wait {
-	w := Wait{From(ctx), event}
+	w := Wait{r: From(ctx), event: event}
+	if names[event].Event != "" {
+		w.status = sessionOf(ctx).status
+	}
 	w.count(1)
 	return w
 }
@@ -84,6 +88,9 @@ func Begin(ctx context.Context, event Event) Wait {
 func (w Wait) End() { w.count(-1) }
 
 func (w Wait) count(delta int) {
+	if w.status != nil {
+		w.status.active[w.event].Add(int32(delta))
+	}
 	if w.r == nil {
 		return
 	}

@@ -52,3 +52,25 @@ func testPgLocksShowsBlockers(t *testing.T) {
 		}
 	}
 }
+
+func TestActivityShowsOtherWaits(t *testing.T) { testcluster.Run(t, testActivityShowsOtherWaits) }
+
+func testActivityShowsOtherWaits(t *testing.T) {
+	c := testcluster.Start(t, 3, "--limits-memory", "256MiB")
+	c.Settle()
+	waiter, watcher := harness.Connect(t, c.Nodes[0]), harness.Connect(t, c.Nodes[1])
+	event := fmt.Sprintf("SELECT coalesce(wait_event_type || ' ' || wait_event, 'none') FROM pg_stat_activity WHERE pid = %d", waiter.PgConn().PID())
+	whileBlocked(t, waiter, "SELECT pg_sleep(1)", func() { wantAnswer(t, watcher, event, "Timeout PgSleep") })
+	wantAnswer(t, watcher, event, "none")
+
+	// Other sessions fill the budget, until one of them has to wait.
+	const hold = "SELECT pg_sleep(5) FROM (SELECT repeat('x', 10000000 + (random() * 2)::int) AS s OFFSET 0) v WHERE length(s) > 0"
+	var holders sync.WaitGroup
+	defer holders.Wait()
+	for range 20 {
+		conn := harness.Connect(t, c.Nodes[0])
+		holders.Go(func() { _, _ = conn.Exec(harness.StepContext(t), hold) }) // it may fail for lack of memory
+	}
+	time.Sleep(200 * time.Millisecond)
+	wantAnswer(t, watcher, "SELECT DISTINCT wait_event_type, wait_event FROM pg_stat_activity WHERE wait_event <> 'PgSleep'", "IPC Memory")
+}
