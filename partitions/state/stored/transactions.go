@@ -167,6 +167,9 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 				l.Revision = object.Revision(c.Uvarint())
 				l.Next = object.ID(c.Bytes())
 			}
+			if l.Revision != 0 && l.Next == "" {
+				c.Reject("revision of a bulk load without a reserved range")
+			}
 			t.BulkLoads = append(t.BulkLoads, l)
 		}
 	}
