@@ -245,9 +245,9 @@ FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824
 FUZZWORKERS ?= 1
 fuzz:
-	@for package in $(FUZZPACKAGES); do \
+	@status=0; for package in $(FUZZPACKAGES); do \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$package/*_test.go | cut -c6- | grep -E '$(FUZZ)'); do \
 			echo "$$package $$target"; \
 			$(GO) test -tags integration -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
-				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package || exit 1; \
-		done; done
+				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package || status=1; \
+		done; done; exit $$status
