@@ -75,7 +75,7 @@ func (c *clusterClient) status(ctx context.Context) (*clusterStatus, error) {
 		return nil, err
 	}
 	for _, r := range results[0].Rows {
-		s.steps = append(s.steps, allocatorStep{string(r[0]), string(r[1]), string(r[2]), string(r[3])})
+		s.steps = append(s.steps, allocatorStep{string(r[0]), string(r[1]), string(r[2]), string(r[3]), string(r[4])})
 	}
 	return s, nil
 }

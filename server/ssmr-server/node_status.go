@@ -20,7 +20,7 @@ const statusQuery = `
 	SELECT allocator = 'paused', settled, current_partitions, partitions FROM ssmr.cluster`
 
 // stepsQuery needs the oracle's leader.
-const stepsQuery = `SELECT action, state, step, detail FROM ssmr.allocator`
+const stepsQuery = `SELECT raft_group, action, state, step, detail FROM ssmr.allocator`
 
 // clusterStatus is the result of statusQuery and stepsQuery.
 type clusterStatus struct {
@@ -42,7 +42,10 @@ type raftGroupStatus struct {
 	replicas, adding, removing []string
 }
 
-type allocatorStep struct{ action, state, step, detail string }
+type allocatorStep struct {
+	raftGroup                   string // empty if the step concerns none
+	action, state, step, detail string
+}
 
 // isOptional reports whether the step is one that no command waits for: a transfer of leadership, or an automatic split
 // that is not due yet.
@@ -119,16 +122,32 @@ func (s *clusterStatus) obstacles() (lines []string) {
 		lines = append(lines, "the allocator is paused; ALTER CLUSTER SET (allocator = 'on') lets it continue")
 	}
 	for _, g := range s.groups {
-		if g.leader == "" {
+		switch {
+		case g.leader != "":
+		case s.hasMajority(g):
 			lines = append(lines, "Raft group "+g.id+" has no leader")
+		default:
+			lines = append(lines, "Raft group "+g.id+` has no majority; restart its nodes, or see "ssmr-server help recover" if they are lost`)
 		}
 	}
 	for _, step := range s.steps {
-		if step.detail != "" && !step.isOptional() {
-			lines = append(lines, step.step+": "+step.detail)
+		if step.detail == "" || step.isOptional() {
+			continue
 		}
+		line := step.step + ": " + step.detail
+		if step.raftGroup != "" {
+			line = "Raft group " + step.raftGroup + ": " + line
+		}
+		lines = append(lines, line)
 	}
 	return lines
+}
+
+// hasMajority reports whether most voters of a Raft group are on nodes that respond.
+func (s *clusterStatus) hasMajority(g raftGroupStatus) bool {
+	voters := slices.DeleteFunc(slices.Clone(g.replicas), func(name string) bool { return slices.Contains(g.adding, name) })
+	alive := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !s.node(name).alive })
+	return len(alive) > len(voters)/2
 }
 
 // notices describes what needs no waiting, but may surprise an operator: an automatic split that is not due yet, and

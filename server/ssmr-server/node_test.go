@@ -46,6 +46,21 @@ func TestDrainWaitsUntilNodeCanBeStopped(t *testing.T) {
 	}
 }
 
+func TestObstaclesNameRaftGroupAndRemedy(t *testing.T) {
+	s := drainingCluster()
+	s.groups[0].leader = ""
+	s.steps = []allocatorStep{{raftGroup: "0", step: "add a replica", detail: "no node has room"}}
+	want := []string{"Raft group 0 has no leader", "Raft group 0: add a replica: no node has room"}
+	if got := s.obstacles(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+	s.nodes[1].alive = false
+	s.nodes[2].alive = false
+	if got := s.obstacles()[0]; !strings.Contains(got, "help recover") {
+		t.Errorf("got %q without a majority, want a reference to recover", got)
+	}
+}
+
 func TestWaitingEndsIfNodeIsResumed(t *testing.T) {
 	for _, g := range []goal{drained("n2"), removed("n2", 1)} {
 		if a, err := g(drainingCluster()); err == nil {
@@ -72,7 +87,7 @@ func TestNodeListShowsPlannedSplitsAndMissingLabels(t *testing.T) {
 	}
 	s.nodes[0].labels, s.nodes[1].labels, s.nodes[2].labels = "region=eu, zone=a", "region=eu, zone=b", "regoin=eu, zone=c"
 	s.nodes[3].state = "removed"
-	s.steps = []allocatorStep{{allocator.AddPartitions, allocator.Waiting, "split partitions", "not due"}}
+	s.steps = []allocatorStep{{"", allocator.AddPartitions, allocator.Waiting, "split partitions", "not due"}}
 	var out strings.Builder
 	want := "\n\nplanned: split partitions; not due\n" +
 		`warning: the label "region" is missing on n3; the allocator treats that as a separate region` + "\n"
