@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/spill"
@@ -133,4 +134,64 @@ func testLookupSeesWritesThatItEvicts(t *testing.T) {
 		c.do(t, fmt.Sprintf("INSERT INTO t VALUES (%d, %d)", 100000+n, n))
 		j.want(c, fmt.Sprintf("SELECT '<' || count(*) || '>' FROM t WHERE n = %d", n), fmt.Sprintf("<%d>", groupRows+1))
 	}
+}
+
+// TestLockTimeoutIgnoresSlowWrites checks that lock_timeout does not limit the work of a long search or of a large commit.
+func TestLockTimeoutIgnoresSlowWrites(t *testing.T) { bubble.Test(t, testLockTimeoutIgnoresSlowWrites) }
+
+func testLockTimeoutIgnoresSlowWrites(t *testing.T) {
+	spilling, inMemory := newSpillingJobs(t, "hash"), newJobs(t, "READ COMMITTED")
+	inMemory.connect().do(t, "CREATE TABLE t (id int PRIMARY KEY, n int, pad text)")
+	for _, c := range []struct {
+		j        *jobQueue
+		sql, sum string
+	}{
+		{spilling, "UPDATE t SET n = 2 WHERE n = 1", "<1200>"},
+		{spilling, "DELETE FROM t WHERE id > 200", "<100>"},
+		{inMemory, "BEGIN; UPDATE t SET n = 3, pad = repeat('y', 5000); COMMIT", "<1800>"},
+	} {
+		j := c.j
+		writer := j.connect()
+		writer.do(t, "TRUNCATE t")
+		writer.do(t, evenRows)
+		writer.do(t, "SET lock_timeout = '1s'")
+		var once sync.Once
+		j.world.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "transact" {
+				once.Do(func() { time.Sleep(2 * time.Second) })
+			}
+			return nil
+		})
+		if err := writer.query(t.Context(), c.sql); err != nil {
+			t.Errorf("%s: %v", c.sql, err)
+			continue
+		}
+		j.want(writer, "SELECT '<' || sum(n) || '>' FROM t", c.sum)
+	}
+}
+
+// TestLockTimeoutEndsWaitsOfLargeWrites checks that such writes still fail if they wait for a row lock.
+func TestLockTimeoutEndsWaitsOfLargeWrites(t *testing.T) {
+	bubble.Test(t, testLockTimeoutEndsWaitsOfLargeWrites)
+}
+
+func testLockTimeoutEndsWaitsOfLargeWrites(t *testing.T) {
+	j := newSpillingJobs(t, "hash")
+	writer, holder := j.connect(), j.started()
+	writer.do(t, evenRows)
+	writer.do(t, "SET lock_timeout = '1s'")
+	holder.do(t, "UPDATE t SET n = 0 WHERE id = 100; INSERT INTO t VALUES (-100, 0)")
+	for _, sql := range []string{
+		"UPDATE t SET n = 2 WHERE n = 1",
+		"DELETE FROM t WHERE id < 110",
+		"INSERT INTO t SELECT -id, n, pad FROM t WHERE id <= 400",
+	} {
+		start := time.Now()
+		err := writer.query(t.Context(), sql)
+		if took := time.Since(start); !pgerror.HasCode(err, pgerror.LockNotAvailable) || took < time.Second || took > 1500*time.Millisecond {
+			t.Errorf("%s returned %v after %v, want a lock timeout after 1s to 1.5s", sql, err, took)
+		}
+	}
+	holder.do(t, "ROLLBACK")
+	j.want(writer, "SELECT '<' || sum(n) || '>' FROM t", "<600>")
 }

@@ -468,6 +468,8 @@ type Transaction struct {
 	Revision object.Revision
 	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
 	ReportsRowLocks bool
+	// LockTimeout, if positive, limits each wait for the row locks of other transactions. It is not sent.
+	LockTimeout time.Duration
 	// UsesReserve lets the transaction commit on a full disk, because it only decides a schema change. It is not sent.
 	UsesReserve bool
 }
@@ -482,8 +484,6 @@ type BulkLoad struct {
 	Sparse        bool
 	// ReservesRanges lets the coordinator send Prepare.ReservesRange. The coordinator clears it after a failed attempt.
 	ReservesRanges bool
-	// LockTimeout, if positive, limits each wait for the row locks of other transactions.
-	LockTimeout time.Duration
 	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a
 	// time, and gets back one vote per part, in order. A part without a yes vote was not staged, and may be resent
 	// to the same or another partition. Stream is called once per commit attempt. Any error, including one from the

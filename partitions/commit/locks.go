@@ -39,9 +39,9 @@ func (h *commitLocks) noteBlocked(batch map[object.PartitionID][]object.ID) {
 // belong to a session's transaction, acquire returns the deadlock error instead of retrying, because that
 // transaction may hold other locks too.
 func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error {
-	if t.BulkLoad != nil && t.BulkLoad.LockTimeout > 0 {
+	if t.LockTimeout > 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, t.BulkLoad.LockTimeout, pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout"))
+		ctx, cancel = context.WithTimeoutCause(ctx, t.LockTimeout, pgerror.New(pgerror.LockNotAvailable, "canceling statement due to lock timeout"))
 		defer cancel()
 	}
 	for tries := 0; ; tries++ {

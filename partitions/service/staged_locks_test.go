@@ -95,11 +95,11 @@ func testSparseBulkLoad(t *testing.T) {
 	session = c.NewTransaction()
 	lock(session, 21)
 	load := sparseLoad(func(int) {}, 20, 21)
-	load.BulkLoad.LockTimeout = time.Millisecond
+	load.LockTimeout = time.Millisecond
 	if _, err := c.Transact(ctx, load); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.LockNotAvailable {
 		t.Fatalf("got %v, want a lock timeout", err)
 	}
-	load.BulkLoad.LockTimeout = 0
+	load.LockTimeout = 0
 	startWaiter(func() {
 		if _, err := c.Transact(ctx, load); err != nil {
 			t.Error(err)

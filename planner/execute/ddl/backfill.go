@@ -226,7 +226,7 @@ func (b *constraintBuilder) batchLockTimeout(dx *executor, rows int) time.Durati
 // commit commits a build transaction, and then pauses for foreground work. The caller holds b.writing.
 func (b *constraintBuilder) commit(ctx context.Context, dx *executor) error {
 	began := time.Now()
-	dx.Tx.Locks.SetTimeout(dx.Settings.LockTimeout) // it limits the whole commit
+	dx.Tx.Locks.SetTimeout(dx.Settings.LockTimeout) // it may limit the whole commit
 	err := dx.Tx.Commit(ctx)
 	dx.svc.pauseAfterBackfill(ctx, began)
 	return err

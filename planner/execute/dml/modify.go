@@ -131,10 +131,14 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 		w.cmd.Home = true
 		wr.Stats.RecordHomeOnly(w.ranges.home)
 	}
+	mayUseTxn := wr.Tx == nil && objects.Spans != nil && w.evaluation.divisible
+	if mayUseTxn {
+		w.lockTimeout /= commandTimeoutDivisor
+	}
 	switch err := w.run(ctx); {
 	case errors.Is(err, errRangeLocked):
 		return p.modifyAroundLocks(ctx, objects)
-	case wr.Tx == nil && objects.Spans != nil && w.evaluation.divisible && exceedsLimit(pgerror.As(err)): // a command returns few rows
+	case mayUseTxn && needsTxn(pgerror.As(err)):
 		return errLargeWrite
 	case err != nil:
 		return err
@@ -183,6 +187,16 @@ func (p *pushedDownWrite) modifyInOwnTxn(ctx context.Context, objects plan.Resol
 		err = wr.Tx.Commit(ctx)
 	}
 	return routing.IsSerializationFailure(err) && wr.Tx.Buffer.Conflicted(), err
+}
+
+// commandTimeoutDivisor gives a command only a part of lock_timeout if a transaction can follow it. That transaction waits for
+// the partitions to discard the command's staged changes, which can take as long as staging them.
+const commandTimeoutDivisor = 4
+
+// needsTxn reports whether a write by key range that has failed as a command may succeed in a transaction. e may be nil. A
+// command returns few rows. Its lock_timeout also covers the search and the writes, whereas a transaction times only its waits.
+func needsTxn(e *pgerror.Error) bool {
+	return exceedsLimit(e) || e != nil && e.Code == pgerror.LockNotAvailable
 }
 
 // exceedsLimit reports whether an error, which may be nil, says that a write needs too much memory.

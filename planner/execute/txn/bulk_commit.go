@@ -149,7 +149,6 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		return err
 	}}
 	whole.BulkLoad.ReservesRanges = snap.Cluster.Has(format.ReservedRanges)
-	whole.BulkLoad.LockTimeout = c.buffer.locks.Timeout()
 }
 
 // await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a

@@ -111,16 +111,21 @@ func (t *Transaction) newCommitter() committer {
 // hasWrites reports whether the commit has rows to write, in memory or on disk.
 func (c *committer) hasWrites() bool { return c.state.Set.Writes() > 0 || c.bulk != nil }
 
-// withLockTimeout calls commit under lock_timeout. A bulk load can take long without waiting for any lock, so
-// with bulk loads the timeout applies only to acquiring their locks.
+// quickCommitBytes is the size of a read/write set up to which a commit takes a negligible time, unless it waits.
+const quickCommitBytes = 256 << 10
+
+// withLockTimeout calls commit under lock_timeout. A large commit can take long without waiting for any lock, so the
+// timeout then applies only to acquiring its locks (see command.Transaction.LockTimeout).
 func (c *committer) withLockTimeout(ctx context.Context, commit func(context.Context) error) error {
-	if c.bulk == nil {
+	switch {
+	case c.bulk != nil:
+		if err := c.lockSpilled(ctx); err != nil {
+			return err
+		}
+	case c.state.Set.Bytes() <= quickCommitBytes || c.opts.DelegatedCommit != nil:
 		ctx, stop := routing.WithLockTimeout(ctx, c.locks.Timeout())
 		defer stop()
 		return commit(ctx)
-	}
-	if err := c.lockSpilled(ctx); err != nil {
-		return err
 	}
 	return commit(ctx)
 }
@@ -169,7 +174,7 @@ func (c *committer) commitRows(ctx context.Context) error {
 		if parts, err = c.attachCopies(ctx, parts); err != nil {
 			return err
 		}
-		whole := &command.Transaction{Parts: parts, Owner: owner, Revision: c.revision}
+		whole := &command.Transaction{Parts: parts, Owner: owner, Revision: c.revision, LockTimeout: c.locks.Timeout()}
 		writesOnlyDecision := c.catalogs.Changed() && c.state.Set.Writes() == 1 && c.bulk == nil
 		whole.UsesReserve = writesOnlyDecision
 		var failed error
