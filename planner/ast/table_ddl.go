@@ -115,7 +115,7 @@ type Constraint struct {
 	Expr Expr
 	// Text is the source text of Expr, without the parentheses of CHECK.
 	Text       string
-	Columns    []Ident // the columns of a table-level PRIMARY KEY, UNIQUE or FOREIGN KEY
+	Columns    []Ident // the columns of a table-level PRIMARY KEY, UNIQUE, FOREIGN KEY or NOT NULL
 	Include    []Ident // the INCLUDE columns of a table-level PRIMARY KEY or UNIQUE
 	Index      string  // the index in PRIMARY KEY or UNIQUE USING INDEX
 	Always     bool    // GENERATED ALWAYS AS IDENTITY

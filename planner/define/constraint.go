@@ -25,6 +25,12 @@ func (d *tableBuilder) defineConstraints(list []ast.Constraint) error {
 			return pgerror.New(pgerror.FeatureNotSupported, "cannot use an existing index in CREATE TABLE").At(con.Position())
 		}
 		switch con.Kind {
+		case ast.NotNullConstraint:
+			columns, err := d.keyColumns(con)
+			if err != nil {
+				return err
+			}
+			d.table.Columns[columns[0]].NotNull = true
 		case ast.CheckConstraint:
 			d.pendingChecks = append(d.pendingChecks, pendingCheck{*con})
 		case ast.PrimaryKeyConstraint:

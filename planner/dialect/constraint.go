@@ -240,6 +240,25 @@ func (p *parser) atTableConstraint() bool {
 		p.atWord("exclude") && (p.peek(1).IsWord("using") || p.peek(1).IsSymbol("("))
 }
 
+// atNotNullElement reports whether a table constraint of the form [CONSTRAINT name] NOT NULL column comes next.
+func (p *parser) atNotNullElement() bool {
+	return p.atWord("not") || p.atWord("constraint") && p.peek(2).IsWord("not")
+}
+
+// notNullElement parses that constraint. A dump of PostgreSQL 18 has it for an inherited column, such as the key of a child table.
+func (p *parser) notNullElement() (c ast.Constraint, err error) {
+	c = ast.Constraint{Pos: p.pos(), Kind: ast.NotNullConstraint}
+	if c.Name, err = p.constraintName(); err != nil {
+		return c, err
+	}
+	if err := p.expectWord("not", "null"); err != nil {
+		return c, err
+	}
+	column, err := p.colID()
+	c.Columns = []ast.Ident{column}
+	return c, err
+}
+
 // tableConstraint parses a constraint of a table.
 func (p *parser) tableConstraint() (c ast.Constraint, err error) {
 	c.Pos = p.pos()

@@ -133,6 +133,12 @@ func (p *parser) tableElements(c *ast.CreateTable) error {
 	}
 	for {
 		switch {
+		case p.atNotNullElement():
+			constraint, err := p.notNullElement()
+			if err != nil {
+				return err
+			}
+			c.Constraints = append(c.Constraints, constraint)
 		case c.Bound != nil && !p.atTableConstraint():
 			def, err := p.columnOptions()
 			if err != nil {
