@@ -72,7 +72,8 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 		return nil, err
 	}
 	for _, part := range []func(context.Context) ([]finding, error){
-		m.checkSource, m.checkRoles, m.checkTables, m.checkWayBack, m.checkRowSizes, m.checkCollation, m.checkHiddenSettings,
+		m.checkSource, m.checkRoles, m.checkTables, m.checkWayBack, m.checkRowSizes, m.checkEncoding, m.checkCollation,
+		m.checkHiddenSettings,
 		func(ctx context.Context) ([]finding, error) { return m.checkUntrustedCode(ctx, objects) },
 		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },
 	} {
@@ -322,6 +323,18 @@ func (m *Migration) createRewritingIndexesEarly(ctx context.Context, objects []o
 		}
 	}
 	return err
+}
+
+// checkEncoding warns of an encoding that ssmr rejects as a client encoding. It is the default of the source's clients, and
+// a subscription always asks for it.
+func (m *Migration) checkEncoding(ctx context.Context) ([]finding, error) {
+	encoding, err := queryValue[string](ctx, m.source, "SELECT current_setting('server_encoding')")
+	if err != nil || encoding == "UTF8" || encoding == "SQL_ASCII" {
+		return nil, err
+	}
+	return []finding{{Subject: "the source", Warning: true,
+		Problem: fmt.Sprintf("its encoding is %s, but ssmr uses UTF8, so PostgreSQL could not follow ssmr after \"cutover --fail-back\"", encoding),
+		Advice:  "The rows are converted. Make sure that your applications use the client encoding UTF8, and omit --fail-back."}}, nil
 }
 
 func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {

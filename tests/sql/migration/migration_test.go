@@ -174,6 +174,7 @@ func TestMigrate(t *testing.T) {
 		{"findings", "", testCheck},
 		{"routine_bodies", "", testRoutineBodies},
 		{"identity_advice", "", testIdentityAdvice},
+		{"encoding", "", testEncoding},
 		{"skip", smallSchema, testSkip},
 		{"features", schema, testFeatures},
 		{"changes_one_by_one", schema, testChangesOneByOne},
@@ -252,6 +253,11 @@ func testCheck(t *testing.T, p pair) {
 	p.source.run("INSERT INTO price VALUES (1, 1); UPDATE keyless SET n = 1")
 	contains(t, p.Run(0, "cutover", "--yes"), "the checksums of 1 table with 1 row are equal")
 	p.expectExit(run, 0)
+}
+
+func testEncoding(t *testing.T, p pair) {
+	db{t, p.source.address, "postgres"}.run("DROP DATABASE encoding; CREATE DATABASE encoding ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0")
+	contains(t, p.Run(0, "check"), "warning: the source: its encoding is LATIN1", "omit --fail-back")
 }
 
 func testSkip(t *testing.T, p pair) {
