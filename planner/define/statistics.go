@@ -179,7 +179,7 @@ func setStatisticsTarget(x *catalog.StatisticsObject, target int32) ([]plan.Noti
 		x.Target = nil
 	case target > maxStatisticsTarget:
 		x.Target = new(int32(maxStatisticsTarget))
-		return []plan.Notice{{Code: pgerror.Warning, Message: fmt.Sprintf("lowering statistics target to %d", maxStatisticsTarget)}}, nil
+		return []plan.Notice{{Code: pgerror.InvalidParameterValue, Message: fmt.Sprintf("lowering statistics target to %d", maxStatisticsTarget)}}, nil
 	default:
 		x.Target = &target
 	}
