@@ -3,8 +3,11 @@
 package pgcompare
 
 import (
+	"bytes"
+	"cmp"
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,23 +125,50 @@ type servers struct {
 	configuration string
 	node          *harness.Node // the node that clients connect to
 	postgres      string        // host:port
+	database      string        // empty for the first database
 }
 
 func startServers(t *testing.T, c configuration) *servers {
-	return &servers{c.name, c.start(t), harness.StartPostgres(t, 1)}
+	postgres := harness.StartPostgres(t, 1, "wal_level = logical") // otherwise CREATE PUBLICATION warns
+	return &servers{configuration: c.name, node: c.start(t), postgres: postgres}
+}
+
+// forScript returns the servers with a new database for a script, unless the script names the first database. If scripts
+// shared a database, a name that is taken would make the statements fail on both systems, and the test would still pass.
+func (s *servers) forScript(t *testing.T, file string) *servers {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if bytes.Contains(text, []byte("DATABASE postgres")) {
+		return s
+	}
+	own := *s
+	own.database = "script_" + scriptName(file)
+	for _, dsn := range []string{s.ours(), s.theirs()} {
+		conn := dial(t, dsn)
+		if o, err := run(conn, "CREATE DATABASE "+own.database); err != nil || o.Code != "" {
+			t.Fatalf("creating the script's database: %v, %v", o, err)
+		}
+	}
+	return &own
 }
 
 // ours returns the connection string of ssmr.
 func (s *servers) ours() string {
-	if s.configuration == indirect.name {
-		return s.node.DSN() + "&options=-cssmr.direct_execution%3Doff"
+	dsn := s.node.DSN()
+	if s.database != "" {
+		dsn += "&dbname=" + s.database
 	}
-	return s.node.DSN()
+	if s.configuration == indirect.name {
+		dsn += "&options=-cssmr.direct_execution%3Doff"
+	}
+	return dsn
 }
 
 // theirs returns the connection string of PostgreSQL.
 func (s *servers) theirs() string {
-	return fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable", s.postgres)
+	return fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable", s.postgres, cmp.Or(s.database, "postgres"))
 }
 
 // schedule says when a test runs on the configurations other than single.

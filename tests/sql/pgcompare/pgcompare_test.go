@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -45,7 +46,7 @@ func (o outcome) String() string {
 	return fmt.Sprintf("%s %v\n      %s", o.Tag, o.Columns, strings.Join(o.Rows, "\n      "))
 }
 
-// statements splits a SQL file into statements. A statement ends with a semicolon at the end of a line.
+// statements splits a SQL file into statements. A statement ends with a semicolon at the end of a line, outside dollar quotes.
 func statements(t *testing.T, file string) []string {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -59,12 +60,32 @@ func statements(t *testing.T, file string) []string {
 			continue
 		}
 		current.WriteString(line)
-		if strings.HasSuffix(strings.TrimSpace(line), ";") {
+		if strings.HasSuffix(strings.TrimSpace(line), ";") && !endsInDollarQuote(current.String()) {
 			out = append(out, strings.TrimSpace(current.String()))
 			current.Reset()
 		}
 	}
+	if current.Len() > 0 {
+		t.Fatalf("%s ends within the statement %.200q", file, current.String())
+	}
 	return out
+}
+
+var dollarQuote = regexp.MustCompile(`\$[A-Za-z_]*\$`)
+
+// endsInDollarQuote reports whether sql has a dollar quote that is not closed.
+func endsInDollarQuote(sql string) bool {
+	for {
+		tag := dollarQuote.FindString(sql)
+		if tag == "" {
+			return false
+		}
+		_, body, _ := strings.Cut(sql, tag)
+		var closed bool
+		if _, sql, closed = strings.Cut(body, tag); !closed {
+			return true
+		}
+	}
 }
 
 func run(conn *pgconn.PgConn, sql string) (outcome, error) {
@@ -153,7 +174,7 @@ func TestMatchesPgvector(t *testing.T) {
 			if peer == "" {
 				t.Skip("PGVECTOR_BIN names no installation of pgvector")
 			}
-			s := &servers{c.name, c.start(t), peer}
+			s := &servers{configuration: c.name, node: c.start(t), postgres: peer}
 			s.compareFiles(t, scripts(t, "testdata/pgvector/*.sql"), []string{"vectors"}, "")
 		})
 	}
@@ -163,6 +184,7 @@ func TestMatchesPgvector(t *testing.T) {
 func (s *servers) compareFiles(t *testing.T, files, fixedPart []string, parameters string) {
 	total := 0
 	s.eachScript(t, files, fixedPart, func(t *testing.T, file string) {
+		s := s.forScript(t, file)
 		ours, theirs := dial(t, s.ours()+parameters), dial(t, s.theirs()+parameters)
 		for _, sql := range statements(t, file) {
 			total++
@@ -230,7 +252,8 @@ func TestPsqlOutputMatchesPostgres(t *testing.T) {
 			files = append(files, filepath.Join("testdata", name+".sql"))
 		}
 	}
-	startServers(t, single).comparePsqlOutput(t, files)
+	s := startServers(t, single)
+	s.eachScript(t, files, nil, func(t *testing.T, file string) { s.forScript(t, file).comparePsqlScript(t, file) })
 }
 
 // TestPsqlCommands compares the output of psql's meta-commands, including \copy.
@@ -257,16 +280,18 @@ func TestOtherVersionsOfPsql(t *testing.T) {
 }
 
 func (s *servers) comparePsqlOutput(t *testing.T, files []string, fixedPart ...string) {
-	s.eachScript(t, files, fixedPart, func(t *testing.T, file string) {
-		got, want := strings.Split(psql(t, s.ours(), file), "\n"), strings.Split(psql(t, s.theirs(), file), "\n")
-		for i := range max(len(got), len(want)) {
-			if i >= len(got) || i >= len(want) || got[i] != want[i] {
-				t.Errorf("%s, line %d of the output differs:\n  ssmr:       %s\n  PostgreSQL: %s", file, i+1,
-					strings.Join(got[max(0, i-4):min(i+3, len(got))], "\n              "), strings.Join(want[max(0, i-4):min(i+3, len(want))], "\n              "))
-				break
-			}
+	s.eachScript(t, files, fixedPart, s.comparePsqlScript)
+}
+
+func (s *servers) comparePsqlScript(t *testing.T, file string) {
+	got, want := strings.Split(psql(t, s.ours(), file), "\n"), strings.Split(psql(t, s.theirs(), file), "\n")
+	for i := range max(len(got), len(want)) {
+		if i >= len(got) || i >= len(want) || got[i] != want[i] {
+			t.Errorf("%s, line %d of the output differs:\n  ssmr:       %s\n  PostgreSQL: %s", file, i+1,
+				strings.Join(got[max(0, i-4):min(i+3, len(got))], "\n              "), strings.Join(want[max(0, i-4):min(i+3, len(want))], "\n              "))
+			break
 		}
-	})
+	}
 }
 
 func psql(t *testing.T, dsn, file string) string {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -50,19 +49,10 @@ func TestTriggers(t *testing.T) {
 // compareTranscripts executes the files that match a pattern on both systems.
 func compareTranscripts(t *testing.T, ours, theirs *transcriber, pattern string) {
 	for _, file := range scripts(t, pattern) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		sql := ""
-		for line := range strings.Lines(string(text)) {
-			if sql += line; !strings.HasSuffix(line, ";\n") || strings.Count(sql, "$$")%2 != 0 {
-				continue
-			}
+		for _, sql := range statements(t, file) {
 			if got, want := ours.run(t, own.Replace(sql)), theirs.run(t, sql); got != want {
 				t.Errorf("%s: %s\nssmr:\n%s\nPostgreSQL:\n%s", file, sql, got, want)
 			}
-			sql = ""
 		}
 	}
 }

@@ -6,7 +6,10 @@ CREATE TABLE t (id int PRIMARY KEY WITH (fillfactor = 90), a int UNIQUE WITH (fi
   EXCLUDE USING gist (r WITH &&) WITH (buffering = auto) WHERE (a > 0));
 CREATE INDEX t_a_idx ON t (a) WITH (fillfactor = '70', deduplicate_items) WHERE a > 0;
 CREATE INDEX ON t USING gin (list) WITH (fastupdate = ON, gin_pending_list_limit = 128);
+-- ssmr sends a notice that queries do not use this index.
+SET client_min_messages = warning;
 CREATE INDEX t_id_idx ON t USING brin (id) WITH (pages_per_range = 16, autosummarize = false);
+RESET client_min_messages;
 TABLE shown ORDER BY 1;
 SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = 't'::regclass ORDER BY 1;
 ALTER INDEX t_a_idx SET (fillfactor = 50, vacuum_cleanup_index_scale_factor = 0.5);

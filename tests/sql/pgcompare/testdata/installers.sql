@@ -68,7 +68,10 @@ CREATE TABLE wrong (seconds float8, started timestamp GENERATED ALWAYS AS (to_ti
 CREATE TABLE wrong (seconds float8, started timestamp GENERATED ALWAYS AS (now()) STORED);
 SELECT generation_expression FROM information_schema.columns WHERE table_name = 'run' AND column_name = 'started';
 CREATE INDEX ON run (started);
+-- ssmr sends a notice that queries do not use this index.
+SET client_min_messages = warning;
 CREATE INDEX ON run (date_trunc('day', started));
+RESET client_min_messages;
 INSERT INTO run VALUES (1, 86400), (2, 0), (3, 3600), (4, 7200);
 SET timezone = 'Asia/Tokyo';
 UPDATE run SET label = 'same' WHERE id = 1;
@@ -94,7 +97,7 @@ DECLARE
   human varchar(10) COLLATE public.english DEFAULT 'Zoo';
   copied word.w%TYPE := 'Zoo';
   again human%TYPE := 'Zoo';
-  other human%TYPE COLLATE "C" := 'Zoo';
+  other word.w%TYPE COLLATE "C" := 'Zoo';
 BEGIN
   RETURN ARRAY[plain < 'apple', bytes < 'apple', human < 'apple', copied < 'apple', again < 'apple', other < 'apple', (SELECT human < 'apple')];
 END $$;

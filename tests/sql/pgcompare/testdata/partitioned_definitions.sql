@@ -133,7 +133,10 @@ DROP ROLE partition_user;
 CREATE TABLE city (id serial PRIMARY KEY, name text NOT NULL, size int DEFAULT 1 CHECK (size > 0), CONSTRAINT own CHECK (id < 100) NO INHERIT);
 CREATE TABLE capital (size int DEFAULT 2, state text) INHERITS (city);
 CREATE TABLE copied (LIKE city INCLUDING DEFAULTS) INHERITS (city);
+-- Only PostgreSQL sends the notice of the merge before the error.
+SET client_min_messages = warning;
 CREATE TABLE bad (size text) INHERITS (city);
+RESET client_min_messages;
 CREATE TABLE bad () INHERITS (ev);
 INSERT INTO city (name) VALUES ('a');
 INSERT INTO capital (name, state) VALUES ('b', 'x');

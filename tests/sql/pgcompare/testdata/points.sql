@@ -44,7 +44,10 @@ SELECT max(at) FROM pin;
 SELECT greatest(at, at) FROM pin;
 CREATE TABLE keyed_pin (at point PRIMARY KEY);
 CREATE UNIQUE INDEX ON pin (at);
+-- ssmr sends a notice that queries do not use this index.
+SET client_min_messages = warning;
 CREATE INDEX pin_near ON pin USING gist (at);
+RESET client_min_messages;
 SELECT pg_get_indexdef('pin_near'::regclass);
 ANALYZE pin;
 SELECT id FROM pin WHERE at ~= point(0, 0);
