@@ -50,7 +50,7 @@ const (
 
 // ForReader takes the snapshot of a transaction that can never write.
 //
-// It also pins the catalog of the same instant, which is known if the database's tables are the same before and after the
+// It also pins the catalog of the same instant, which is known if the database's objects are the same before and after the
 // snapshot. Refresh waits for a schema change whose rows have committed. If no such catalog is found, the snapshot has none,
 // and queries of the system relations fail.
 func (mgr *Manager) ForReader(ctx context.Context, scope Scope, database object.OID, needsCatalog bool) (*Snapshot, error) {
@@ -73,7 +73,7 @@ func (mgr *Manager) ForReader(ctx context.Context, scope Scope, database object.
 		case err != nil && needsCatalog:
 			s.Release()
 			return nil, mgr.router.OracleError(ctx, err)
-		case err == nil && !changesTables(before, after, database):
+		case err == nil && !changesObjects(before, after, database):
 			s.Catalog = after
 		case err == nil && attempt < maxCatalogSnapshotAttempts:
 			s.Release()
@@ -83,17 +83,24 @@ func (mgr *Manager) ForReader(ctx context.Context, scope Scope, database object.
 	}
 }
 
-// changesTables reports whether a permanent table of a database was created, changed or dropped.
-func changesTables(before, after *catalog.Snapshot, database object.OID) bool {
-	counts := func(in *catalog.Snapshot, t *catalog.Table) bool {
-		if t == nil {
-			return false
-		}
-		schema := in.SchemaByID(t.Schema)
-		return schema == nil || schema.Database == database && !in.Temporary(t)
+// changesObjects reports whether a permanent table, or another object in a schema of a database, was created, changed or dropped.
+func changesObjects(before, after *catalog.Snapshot, database object.OID) bool {
+	counts := func(in *catalog.Snapshot, id object.OID) bool {
+		schema := in.SchemaByID(id)
+		return schema == nil || schema.Database == database && !in.TemporarySchema(id)
 	}
 	for old, now := range persistent.Diff(before.Tables, after.Tables) {
-		if (old == nil || now == nil || now.Version != old.Version) && (counts(before, old) || counts(after, now)) {
+		changed := old == nil || now == nil || now.Version != old.Version
+		if changed && (old != nil && counts(before, old.Schema) || now != nil && counts(after, now.Schema)) {
+			return true
+		}
+	}
+	definitionCounts := func(in *catalog.Snapshot, d *catalog.Definition) bool {
+		return d != nil && in.SchemaByID(d.Schema) != nil && counts(in, d.Schema)
+	}
+	for old, now := range persistent.Diff(before.Definitions, after.Definitions) {
+		changed := old == nil || now == nil || now.Version != old.Version
+		if changed && (definitionCounts(before, old) || definitionCounts(after, now)) {
 			return true
 		}
 	}
@@ -179,7 +186,7 @@ func (mgr *Manager) TakeWith(ctx context.Context, database object.OID, pin func(
 		}
 		err = mgr.catalog.Refresh(ctx)
 		s.Catalog = mgr.catalog.Catalog()
-		if err == nil && !changesTables(before, s.Catalog, database) {
+		if err == nil && !changesObjects(before, s.Catalog, database) {
 			return s, nil
 		}
 		s.Release()

@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
-// A dump must not start again because of tables that it cannot read.
-func TestChangesTablesIgnoresOtherDatabases(t *testing.T) {
+// A dump must not start again because of objects that it cannot read.
+func TestChangesObjectsIgnoresOtherDatabases(t *testing.T) {
 	const database, own, temporary, foreign = 7, 100, 101, 102
 	empty := &catalog.Snapshot{Schemas: []catalog.Schema{
 		{ID: own, Name: "s", Database: database}, {ID: temporary, Name: catalog.TemporaryPrefix + "1", Database: database}, {ID: foreign, Name: "s"},
@@ -18,8 +18,10 @@ func TestChangesTablesIgnoresOtherDatabases(t *testing.T) {
 		created.PutTable(&catalog.Table{ID: 200, OID: 200, Schema: schema, Name: "t", Version: 1})
 		altered := created
 		altered.PutTable(&catalog.Table{ID: 200, OID: 200, Schema: schema, Name: "t", Version: 2})
-		for i, c := range [][2]*catalog.Snapshot{{empty, &created}, {&created, &altered}, {&altered, empty}} {
-			if got := changesTables(c[0], c[1], database); got != want {
+		defined := *empty
+		defined.PutDefinition(&catalog.Definition{OID: 201, Class: catalog.StatisticsClass, Schema: schema, Name: "d", Version: 1})
+		for i, c := range [][2]*catalog.Snapshot{{empty, &created}, {&created, &altered}, {&altered, empty}, {empty, &defined}, {&defined, empty}} {
+			if got := changesObjects(c[0], c[1], database); got != want {
 				t.Errorf("schema %d, change %d: got %v", schema, i, got)
 			}
 		}
