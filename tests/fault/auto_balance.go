@@ -22,6 +22,23 @@ func (r *testRun) autoBalancing() failure {
 // balanceLimit allows the server two decisions, each after a minute of load.
 const balanceLimit = 150 * time.Second
 
+// applyAdvice places the orchards, and reports whether that has succeeded. The rewrite may have tiny batches, and a timeout would
+// make it start again, so it may take as long as it advances. c observes it.
+func applyAdvice(s *injector, c *client) bool {
+	const apply = "APPLY PLACEMENT ADVICE FOR orchard"
+	s.announce(apply)
+	s.inBackground(func(applier *client) {
+		applier.timeout = scaleStepLimit
+		applier.execUntilDone(apply)
+	})
+	return s.awaitState(func() string {
+		if s.requests.Load() == 0 {
+			return ""
+		}
+		return "the advice has not been applied; its job: " + c.jobProgress("APPLY PLACEMENT ADVICE")
+	}) && s.verdict.code() != exitViolation
+}
+
 // autoBalance confines orchardTraffic to the tenants of one partition until the server begins to move them, and then injects a
 // failure. Moves are required only if the orchards are alone, because other load may make them useless. During this step, the
 // apples follow a dropped key.
@@ -32,10 +49,12 @@ func autoBalance(s *injector, traffic *orchardTraffic, alone bool) {
 	}
 	c := s.newOperator(s.rnd.Uint64())
 	defer c.close()
-	c.timeout = time.Minute // the advice rewrites the tables, perhaps in tiny batches
+	c.timeout = time.Minute
+	if !applyAdvice(s, c) {
+		return
+	}
 	const dropKey = "ALTER TABLE apple DROP CONSTRAINT IF EXISTS apple_tree_fkey"
 	for _, sql := range []string{
-		"APPLY PLACEMENT ADVICE FOR orchard",
 		dropKey,
 		"ALTER PLACEMENT GROUP orchard SET (move_limit = 1)", // so that the failure hits the plan
 		"ALTER CLUSTER SET (split_load = 10)",

@@ -14,6 +14,13 @@ func (r *testRun) autoSpreading() failure {
 	return failure{name: "auto-spread", inject: func(s *injector) { autoSpread(s, &r.cfg.combination.awaitsSpreading) }}
 }
 
+// jobProgress describes the state of a job for awaitState, so that a job that advances has not stalled. It returns "none" if
+// there is no such job.
+func (c *client) jobProgress(job string) (progress string) {
+	c.execUntilDone("SELECT coalesce(max(concat_ws(' ', name, phase, done)), 'none') FROM ssmr.jobs WHERE job = '"+job+"'", &progress)
+	return progress
+}
+
 // autoSpread lowers the thresholds until the server has spread the tables of orchardTraffic, and injects a failure into its job.
 func autoSpread(s *injector, awaitsJob *atomic.Bool) {
 	defer awaitsJob.Store(false)
@@ -27,8 +34,7 @@ func autoSpread(s *injector, awaitsJob *atomic.Bool) {
 		return s.awaitState(func() string {
 			var found *string
 			if c.execUntilDone(query, &found); found == nil {
-				var progress string // a job that advances has not stalled
-				c.execUntilDone("SELECT coalesce(max(concat_ws(' ', phase, done)), 'none') FROM ssmr.jobs WHERE job = 'AUTO SPREAD'", &progress)
+				progress := c.jobProgress("AUTO SPREAD")
 				awaitsJob.Store(progress == "none")
 				return "the server has not spread table apple; its job: " + progress
 			}
