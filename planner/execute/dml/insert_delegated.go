@@ -13,7 +13,7 @@ import (
 )
 
 // DrawSerials allocates the sequence values of an INSERT that is about to be delegated to partition p, and adds them to
-// wr.Serials. It returns false if their number is not known yet.
+// wr.Serials. It returns false if their number is not known yet, or if the rows may draw values in between.
 func (wr *Writer) DrawSerials(ctx context.Context, n *plan.Insert, p object.PartitionID) (ok bool, err error) {
 	var drawn []delegation.Serials
 	in := insertExecution{wr: wr, n: n}
@@ -23,7 +23,7 @@ func (wr *Writer) DrawSerials(ctx context.Context, n *plan.Insert, p object.Part
 			continue
 		}
 		count := in.remainingSerials(column)
-		if count > 0 && n.Source != nil {
+		if count > 0 && (n.Source != nil || slices.ContainsFunc(n.Rows, in.mayCallNextval)) {
 			return false, nil
 		}
 		for skips := wr.keySkipper(n, column, p); count > 0; {

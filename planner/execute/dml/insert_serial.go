@@ -40,7 +40,7 @@ func (in *insertExecution) nextSerial(ctx context.Context, column int) (int64, e
 // a row that may call nextval itself, so that the values are drawn in the order of the rows.
 func (in *insertExecution) remainingSerials(column int) (n int) {
 	for _, row := range in.n.Rows[in.row:] {
-		if in.n.RowByRow || slices.ContainsFunc(row, expr.HasVolatileSessionCall) {
+		if in.mayCallNextval(row) {
 			return max(n, 1)
 		}
 		if row[column] == nil {
@@ -48,6 +48,10 @@ func (in *insertExecution) remainingSerials(column int) (n int) {
 		}
 	}
 	return n
+}
+
+func (in *insertExecution) mayCallNextval(row []expr.Expr) bool {
+	return in.n.RowByRow || slices.ContainsFunc(row, expr.HasVolatileSessionCall)
 }
 
 // serialValues returns the source of the values of serial columns.
