@@ -26,21 +26,20 @@ CREATE OPERATOR #@# (LEFTARG = int, RIGHTARG = int, FUNCTION = int4eq, COMMUTATO
 ALTER TABLE mine ADD s int DEFAULT nextval('private');
 CREATE EXTENSION moddatetime;
 
--- SET DEFAULT evaluates the default for each row, with the owner's privileges.
+-- SET DEFAULT evaluates the default for each row, with the owner's privileges. A restart may skip values of the sequence.
 CREATE TABLE parent (id int PRIMARY KEY);
 CREATE TABLE child (p int DEFAULT nextval('private') REFERENCES parent ON DELETE SET DEFAULT, twice int GENERATED ALWAYS AS (p * 2) STORED);
-INSERT INTO parent VALUES (1), (2), (100);
+INSERT INTO parent SELECT generate_series(1, 100);
 INSERT INTO child VALUES (100), (100);
 RESET ROLE;
 DELETE FROM parent WHERE id = 100;
 GRANT USAGE ON SEQUENCE private TO rp_user;
 DELETE FROM parent WHERE id = 100;
-SELECT * FROM child ORDER BY p;
+SELECT p - currval('private'), twice - 2 * p FROM child ORDER BY p;
 ALTER TABLE child ALTER p SET DEFAULT nextval('private') + 10;
-INSERT INTO parent VALUES (13), (14);
 UPDATE child SET p = 1;
 DELETE FROM parent WHERE id = 1;
-SELECT * FROM child ORDER BY p;
+SELECT p - currval('private'), twice - 2 * p FROM child ORDER BY p;
 
 -- A restricted operation cannot leave a deferred trigger for its caller.
 SET ROLE rp_user;
@@ -76,7 +75,6 @@ COMMIT;
 CREATE FUNCTION magnitude(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN abs($1); END';
 CREATE TABLE indexed (p int REFERENCES parent ON DELETE CASCADE);
 CREATE UNIQUE INDEX ON indexed (magnitude(p));
-INSERT INTO parent VALUES (7);
 INSERT INTO indexed VALUES (7);
 SET ROLE rp_user;
 CREATE FUNCTION abs(int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE 'ran as %', current_user; END $$;
