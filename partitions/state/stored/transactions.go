@@ -2,6 +2,7 @@ package stored
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -157,7 +158,7 @@ func DecodeTransaction(key, b []byte) (*Transaction, error) {
 	t.Owner = readTransactionID(&c)
 	t.LockChunks, t.Staged, t.Bytes = uint32(c.Uvarint()), int(c.Uvarint()), int(c.Uvarint())
 	if b[1]&recordReleased != 0 {
-		t.Released = int(c.Uvarint())
+		t.Released = int(c.UvarintAtMost(math.MaxInt))
 	}
 	if b[1]&recordBulkLoads != 0 {
 		for n := c.Uvarint(); n > 0 && c.Err() == nil; n-- {
