@@ -41,7 +41,11 @@ func FuzzViews(f *testing.F) {
 		if err != nil {
 			return
 		}
-		for _, q := range []*reads.Query{fx.m.Begin(r), must(pinned.Begin(r))} {
+		onPinned, err := pinned.Begin(r)
+		if err != nil && len(r.Descriptor) > 0 { // the descriptor is decoded only here, and may be malformed
+			return
+		}
+		for _, q := range []*reads.Query{fx.m.Begin(r), must(onPinned, err)} {
 			if err := q.Pin(); err != nil {
 				t.Fatal(err)
 			}
