@@ -11,8 +11,33 @@ import (
 
 // equalityJoinSelectivity estimates the fraction of row pairs that satisfy the equalities of e.
 func (j *joinPlanner) equalityJoinSelectivity(e columnEquality) float64 {
-	values := max(j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns))
-	return 1 / max(values*j.repeatedSelectivity(e), 1)
+	left, right := j.distinctValues(e.left, e.leftColumns), j.distinctValues(e.right, e.rightColumns)
+	switch {
+	case left > right && includesUniqueKey(e.right, e.rightColumns):
+		left = j.referencingValues(e.left, e.leftColumns)
+	case right > left && includesUniqueKey(e.left, e.leftColumns):
+		right = j.referencingValues(e.right, e.rightColumns)
+	}
+	return 1 / max(max(left, right)*j.repeatedSelectivity(e), 1)
+}
+
+// includesUniqueKey reports whether l is a table, and the columns include one of its unique keys.
+func includesUniqueKey(l *relationLeaf, columns []int) bool {
+	t := tableOf(l)
+	return t != nil && coversUniqueKey(t.Table, columns)
+}
+
+// referencingValues is distinctValues for columns that are equated with a unique key of another table, as in
+// c.tenant = p.tenant AND c.parent = p.id. Such columns depend on each other, so the product of their counts is far too high.
+// The result is a lower bound.
+func (j *joinPlanner) referencingValues(l *relationLeaf, columns []int) (values float64) {
+	if includesUniqueKey(l, columns) {
+		return j.distinctValues(l, columns)
+	}
+	for i := range columns {
+		values = max(values, j.distinctValues(l, columns[i:i+1]))
+	}
+	return values
 }
 
 // repeatedSelectivity estimates the conditions that both tables of a join have, as in a.tenant = 5 AND b.tenant = 5. Rows that

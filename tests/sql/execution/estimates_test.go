@@ -135,3 +135,28 @@ func TestFirstRowsOfAllPlacementGroups(t *testing.T) {
 		s.wantAtMost("SELECT id FROM post ORDER BY at LIMIT 100", "Rows Scanned", 100*partitions/2)
 	})
 }
+
+// A join on the tenant and the parent's key keeps as many rows as one on the key alone, so a page needs only its own parents.
+func TestEstimatesOfJoinOnTenantAndKey(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(`CREATE TABLE visit (id int PRIMARY KEY, site int NOT NULL, country text);
+			CREATE TABLE hit (id int PRIMARY KEY, site int NOT NULL, visit int NOT NULL, at int);
+			CREATE INDEX ON visit (site); CREATE INDEX ON hit (site, at);
+			INSERT INTO visit SELECT g, CASE WHEN g % 2 = 0 THEN 1 ELSE 2 + g % 59 END, 'c' || g % 7 FROM generate_series(0, 1999) g;
+			INSERT INTO hit SELECT g, v.site, v.id, g FROM generate_series(1, 12000) g JOIN visit v ON v.id = g % 2000`)
+		check := func(layout string) {
+			s.awaitIndexBuilds()
+			s.exec("ANALYZE")
+			for _, on := range []string{"v.id = h.visit AND v.site = h.site", "h.site = v.site AND h.visit = v.id"} {
+				page := fmt.Sprintf("/* %s */ SELECT h.id, v.country FROM hit h JOIN visit v ON %s WHERE h.site = 1 AND h.at <= 4000 ORDER BY h.at DESC LIMIT 20", layout, on)
+				s.want("SELECT count(country), min(id) FROM ("+page+") p", "20 3962")
+				s.wantAtMost(page, "Rows Scanned", 100)
+			}
+		}
+		check("unplaced")
+		s.exec(`ALTER TABLE visit SET ('placement.group' = 'site', 'placement.group_name' = 'site')`)
+		s.exec(`ALTER TABLE hit SET ('placement.group' = 'site', 'placement.group_name' = 'site')`)
+		check("placed")
+	})
+}
