@@ -432,6 +432,32 @@ func TestNullableKeys(t *testing.T) {
 	}
 }
 
+// A small database has too few rows to estimate the share of NULLs, but an empty parent table proves that all keys are NULL.
+func TestKeyToEmptyTableIsNotFollowed(t *testing.T) {
+	for parentRows, want := range map[int64]bool{0: false, projects: true} {
+		db := newDatabase()
+		tracker(db, 40)
+		task := db.table("task")
+		task.Columns[1].NotNull, task.ForeignKeys = false, task.ForeignKeys[:1]
+		db.run(1000, func() {
+			db.update("task", 10*db.Int64N(4))
+			db.update("comment", db.Int64N(4))
+		})
+		in := db.input()
+		in.Tenant = db.table("tenant")
+		size := in.Sizes[db.table("project").ID]
+		size.Objects = parentRows
+		in.Sizes[db.table("project").ID] = size
+		advice, err := Advise(t.Context(), in)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if follows := slices.ContainsFunc(advice.Changes, func(c Change) bool { return c.Kind == Follow && c.Table == task }); follows != want {
+			t.Errorf("with %d projects, tasks follow them: %v, want %v", parentRows, follows, want)
+		}
+	}
+}
+
 // TestChanceGivesNoAdvice uses few samples and few placement groups, so that many rows meet by chance.
 func TestChanceGivesNoAdvice(t *testing.T) {
 	for seed := range uint64(100) {

@@ -71,6 +71,8 @@ type reference struct {
 	// placesEntries means that unique indexes which include the key are local if the table follows it. inPrimaryKey means
 	// that this applies to the primary key.
 	placesEntries, inPrimaryKey bool
+	// alwaysNull means that the table has rows and its parent has none. That is certain, however few rows the samples show.
+	alwaysNull bool
 	// rowsKnown counts the sampled rows whose key is known, and nulls those that have no parent.
 	rowsKnown, nulls int
 	// children lists sampled rows with a known parent. Its length is at most maxSampledChildren.
@@ -87,7 +89,7 @@ const maxNullShare = 0.25
 const minNullSamples = 20
 
 func (r *reference) oftenNull() bool {
-	return float64(r.nulls) > maxNullShare*float64(max(r.rowsKnown, minNullSamples))
+	return r.alwaysNull || float64(r.nulls) > maxNullShare*float64(max(r.rowsKnown, minNullSamples))
 }
 
 // leadsInto reports whether a table can join a tree by following r. A row without a parent would have no region.
@@ -200,6 +202,7 @@ func (s *schema) findReferences(t *table) {
 				inPrimaryKey: placesEntries && !slices.ContainsFunc(k.Columns, func(c int) bool { return !slices.Contains(t.key, c) }),
 				conventional: len(k.Columns) == 1 && inflect.NamesKeyOf(t.Columns[k.Columns[0]].Name, parent.Name),
 				nullable:     t.IsOptional(k),
+				alwaysNull:   t.IsOptional(k) && t.size.Objects > 0 && parent.size.Objects == 0,
 				oneToOne:     !t.IsOptional(k) && slices.ContainsFunc(t.uniqueKeys, func(key []int) bool { return slices.Equal(key, k.Columns) }),
 			})
 		}
