@@ -37,7 +37,8 @@
 //     joined on their primary keys use a merge join (merge_join.go). Other joins use a hash table.
 //   - A join key that contains a subquery is computed below the join (subquery_key.go).
 //   - Any other join condition can become parameters of the inner side, which may be a table, a join or a subquery
-//     (parameterized_join.go). This is chosen by estimating the cost of a trial plan (stage_cost.go).
+//     (parameterized_join.go). This is chosen by estimating the cost of a trial plan (stage_cost.go). Trials share
+//     their estimates and their choices of indexes (memo.go).
 //   - If the hashed side has few keys, the partitions prune the other side with a Bloom filter. A small left side
 //     of an outer join prunes the right side in the same way (bloom_filter.go).
 //   - A locking join locks the rows that it returns, not every row that it reads (lock.go).

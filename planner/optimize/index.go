@@ -13,9 +13,24 @@ import (
 
 // findLookup returns the local index lookup that examines the fewest rows for the conjunction of terms. It returns
 // nil if no index is better than the given primary key access path.
-func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.IndexLookup) {
+func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) *plan.IndexLookup {
+	best, dependencies := p.chooseIndex(a, terms)
+	p.dependOn(dependencies)
+	return best
+}
+
+// choiceDependencies holds the effects of a choice of index on the Planner's fields of the same names.
+type choiceDependencies struct{ usesStatistics, suitsOnlyPeekedValues bool }
+
+func (p *Planner) dependOn(d choiceDependencies) {
+	p.UsesStatistics = p.UsesStatistics || d.usesStatistics
+	p.SuitsOnlyPeekedValues = p.SuitsOnlyPeekedValues || d.suitsOnlyPeekedValues
+}
+
+// chooseIndex implements findLookup.
+func (p *Planner) chooseIndex(a *plan.Access, terms []expr.Expr) (best *plan.IndexLookup, d choiceDependencies) {
 	if a.Entries != nil || a.IsPointLookup() || len(terms) == 0 {
-		return nil
+		return nil, d
 	}
 	guess := &accessEstimator{planner: p, table: a.Table, rows: p.tableRows(a.Table)}
 	first := p.bestLookup(guess, a, terms)
@@ -25,17 +40,18 @@ func (p *Planner) findLookup(a *plan.Access, terms []expr.Expr) (best *plan.Inde
 	}
 	onlyChoice := guess.candidates == 1 && a.All && !readsWholeIndex(first)
 	if guess.candidates == 0 || onlyChoice || first != nil && first.Index != nil && first.Index.Unique && guess.lookup(first) <= 1 {
-		return first
+		return first, d
 	}
 	e := p.estimator(a.Table)
-	if p.UsesStatistics = true; e.stats == nil {
-		return first
+	d.usesStatistics = true
+	if e.stats == nil {
+		return first, d
 	}
 	if best = e.reviseLookup(first, a, terms); e.peeked {
 		e.generic = true
-		p.SuitsOnlyPeekedValues = p.SuitsOnlyPeekedValues || !sameIndexes(best, e.reviseLookup(first, a, terms))
+		d.suitsOnlyPeekedValues = !sameIndexes(best, e.reviseLookup(first, a, terms))
 	}
-	return best
+	return best, d
 }
 
 // bestLookup is findLookup for the estimates of e.

@@ -44,7 +44,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 			a.KeysInGroup = p.findKeysInGroup(a, all)
 		}
 	}
-	a.Lookup, a.Conditions = p.findLookup(a, all), all
+	a.Lookup, a.Conditions = p.rememberedLookup(a, all), all
 	if p.SearchesByKey && a.Lookup == nil && listsOnlyGroups(a) {
 		rest := slices.DeleteFunc(slices.Clone(left), func(x expr.Expr) bool { return x == nil })
 		a.Lookup = p.findLookup(&plan.Access{Table: t, All: true}, rest)

@@ -68,8 +68,7 @@ type Planner struct {
 	rowEstimates map[*logical.Select]float64       // see memoizedRows
 	decorrelated map[*logical.Select]bool          // queries created by decorrelateAggregate
 	predicates   map[*catalog.StoredExpr]expr.Expr // see predicateOf
-	sampled      []*sampledTerm                    // see sampledTerm
-	now          int64                             // the first result of Now
+	memo         memo
 
 	steps     int  // see countStep
 	locksRows bool // a plan.LockRows stage was created

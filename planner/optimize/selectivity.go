@@ -18,15 +18,30 @@ const maxSampleWork = 1 << 20
 // value frequencies. The other conditions are evaluated together on the sample rows, which accounts for correlation
 // between columns.
 func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds []condition) float64 {
+	var terms []expr.Expr
+	for _, c := range conds {
+		terms = append(terms, conjuncts(c.Expr)...)
+	}
+	encoded, ok := memoKey(terms)
+	if !ok {
+		return p.estimateSelectivity(t, s, terms)
+	}
+	key := selectivityKey{s, t.Base, encoded}
+	selectivity, known := p.memo.selectivities[key]
+	if !known {
+		selectivity = p.estimateSelectivity(t, s, terms)
+		remember(&p.memo.selectivities, key, selectivity)
+	}
+	return selectivity
+}
+
+// estimateSelectivity implements sampleSelectivity. It modifies list.
+func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, list []expr.Expr) float64 {
 	env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
 	env.LimitWork(maxSampleWork)
 	selectivity := 1.0
 	var tried []expr.Expr
-	var list []expr.Expr
 	var bounds []rangeSides // indexed by column
-	for _, c := range conds {
-		list = append(list, conjuncts(c.Expr)...)
-	}
 	for _, c := range withoutRedundantTerms(list) {
 		x, known, err := p.bindToSample(s, t.Base, c)
 		if err != nil {
@@ -117,8 +132,8 @@ const maxSampledTerms = 64
 
 // sampledTerm returns the results of a condition from bindToSample.
 func (p *Planner) sampledTerm(s *statistics.Table, cond expr.Expr) *sampledTerm {
-	if at := slices.IndexFunc(p.sampled, func(t *sampledTerm) bool { return t.stats == s && expr.Same(t.cond, cond) }); at >= 0 {
-		return p.sampled[at]
+	if at := slices.IndexFunc(p.memo.sampled, func(t *sampledTerm) bool { return t.stats == s && expr.Same(t.cond, cond) }); at >= 0 {
+		return p.memo.sampled[at]
 	}
 	t := &sampledTerm{stats: s, cond: cond, results: make([]plan.Outcome, len(s.Rows))}
 	if or, ok := cond.(*expr.Or); ok && len(or.Args) <= maxOrBranches {
@@ -126,8 +141,8 @@ func (p *Planner) sampledTerm(s *statistics.Table, cond expr.Expr) *sampledTerm 
 			t.branches = append(t.branches, p.sampledTerm(s, x))
 		}
 	}
-	if len(p.sampled) < maxSampledTerms {
-		p.sampled = append(p.sampled, t)
+	if len(p.memo.sampled) < maxSampledTerms {
+		p.memo.sampled = append(p.memo.sampled, t)
 	}
 	return t
 }
@@ -247,10 +262,10 @@ func (p *Planner) withCurrentTime(call *expr.Call) expr.Expr {
 	if p.Now == nil || !call.Fn.Session || len(call.Args) > 0 || !call.Type().IsDateTime() {
 		return call
 	}
-	if p.now == 0 {
-		p.now = p.Now()
+	if p.memo.now == 0 {
+		p.memo.now = p.Now()
 	}
-	v, err := call.Eval(&expr.Env{Env: sqlfn.Env{Session: &sqlfn.Session{TransactionTime: p.now, StatementTime: p.now}}})
+	v, err := call.Eval(&expr.Env{Env: sqlfn.Env{Session: &sqlfn.Session{TransactionTime: p.memo.now, StatementTime: p.memo.now}}})
 	if err != nil {
 		return call
 	}

@@ -58,7 +58,7 @@ func (p *Planner) tryPlan(build func() (*subplan, error)) (t trial, err error) {
 		t.joined[i], p.subqueries[i].Joined = p.subqueries[i].Joined, before
 	}
 	saved.nextColumn, saved.outerParamCount, saved.steps = p.nextColumn, p.outerParamCount, p.steps
-	saved.Assumptions, saved.sampled, saved.now = p.Assumptions, p.sampled, p.now
+	saved.Assumptions, saved.memo = p.Assumptions, p.memo
 	*p = saved
 	return t, err
 }
