@@ -235,7 +235,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	}
 	if err != nil {
 		env := &expr.Env{Env: sqlfn.Env{Format: s.settings.Derived.Format, Interrupt: ctx, Reserve: s.frame.Reserve, TimeSlices: s.backend.cfg.TimeSlices}}
-		return r.input.AddErrorContext(env, prepared.ShiftErrorPosition(err, r.st.Offset))
+		return r.input.AddErrorContext(ctx, env, prepared.ShiftErrorPosition(err, r.st.Offset))
 	}
 	r.result, r.execution, r.plan, r.columns = x, x, p, p.Columns
 	if p.Procedure != nil {

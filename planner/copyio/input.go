@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -38,6 +39,9 @@ type Input struct {
 	reader         *copydata.Reader   // reader of the current attempt
 	format         datum.Format       // format that reader uses
 	row            memory.Reservation // memory for the values of the current row
+	position       int64              // number of rows that the current attempt has read
+	blamed         bool               // true if the attempt's error concerns culprit instead of the current row
+	culprit        int64              // a position, or stmt.UnknownRow
 }
 
 // COPY data is buffered in memory in blocks of copyBlockBytes. Data beyond maxCopyBlocks blocks spills to disk.
@@ -65,17 +69,56 @@ func (in *Input) Attach(c *plan.Copy, settings *stmt.Settings) error {
 			WithDetail("The statement changed nothing.").WithHint("Try again.")
 	}
 	in.copy = c
-	settings.Input = func() operator.Rows { return in.open(settings.Format) }
+	in.format = *settings.Format
+	in.reader = nil
+	settings.Input = in
 	return nil
 }
 
-// open returns an iterator over the rows that starts at the first row.
-func (in *Input) open(f *datum.Format) operator.Rows {
-	rows := &copyRows{in: in, blocks: in.blocks, progress: pgcatalog.CopyProgress{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
+// Open implements stmt.CopyInput.
+func (in *Input) Open() operator.Rows {
+	in.position = 0
+	in.blamed = false
+	return in.open(math.MaxInt64)
+}
+
+// Position implements stmt.CopyInput.
+func (in *Input) Position() int64 { return in.position }
+
+// Blame implements stmt.CopyInput.
+func (in *Input) Blame(position int64) {
+	in.blamed = true
+	in.culprit = position
+}
+
+// HasCulprit implements stmt.CopyInput.
+func (in *Input) HasCulprit() bool {
+	if in.blamed {
+		return in.culprit != stmt.UnknownRow
+	}
+	return in.reader != nil && !in.reader.Ended()
+}
+
+// Reread implements stmt.CopyInput.
+func (in *Input) Reread() operator.Rows { return in.open(in.position) }
+
+// seekCulprit makes the blamed row the reader's current one. It reports false if it cannot.
+func (in *Input) seekCulprit(ctx context.Context) bool {
+	rows := in.open(in.culprit)
+	defer rows.Close()
+	for {
+		if _, ok, err := rows.Next(ctx); !ok {
+			return err == nil
+		}
+	}
+}
+
+// open returns an iterator over the first limit rows.
+func (in *Input) open(limit int64) operator.Rows {
+	rows := &copyRows{in: in, limit: limit, blocks: in.blocks, progress: pgcatalog.CopyProgress{Command: "COPY FROM", Table: uint32(in.copy.OID)}}
 	if in.spilled != nil {
 		rows.spilled = in.spilled.Reader()
 	}
-	in.format = *f
 	in.format.Meter = rows
 	in.format.Reserve = func(bytes int64) error { return in.row.Add(rows.ctx, bytes) }
 	in.reader = &copydata.Reader{Options: &in.copy.Options, Columns: in.copy.Columns, Format: &in.format, More: rows.nextChunkWithProgress, Reserve: in.held.Add}
@@ -87,6 +130,7 @@ func (in *Input) open(f *datum.Format) operator.Rows {
 type copyRows struct {
 	ctx      context.Context // context of the current call of Next
 	in       *Input
+	limit    int64
 	blocks   [][]byte      // in-memory blocks that have not been read yet
 	spilled  *spill.Reader // nil if no spilled data remains to be read
 	progress pgcatalog.CopyProgress
@@ -94,11 +138,15 @@ type copyRows struct {
 
 // Next returns the next row.
 func (r *copyRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	if r.progress.Rows == r.limit {
+		return nil, false, nil
+	}
 	r.in.row.Release()
 	r.ctx = ctx
 	row, ok, err := r.in.reader.Next(ctx)
 	if ok {
 		r.progress.Rows++
+		r.in.position = max(r.in.position, r.progress.Rows)
 	} else {
 		r.in.reportProgress(r.progress)
 	}
@@ -183,22 +231,28 @@ func (in *Input) buffer(ctx context.Context, b []byte) error {
 }
 
 // AddErrorContext adds the line and column of the COPY data to an error.
-func (in *Input) AddErrorContext(env *expr.Env, err error) error {
+func (in *Input) AddErrorContext(ctx context.Context, env *expr.Env, err error) error {
 	e := pgerror.As(err)
 	if in == nil || in.reader == nil || e == nil ||
 		errors.Is(err, routing.ErrReplan) || errors.Is(err, routing.ErrRestart) || txnblock.IsConflict(err) {
 		return err
 	}
+	if e.Code == pgerror.ForeignKeyViolation && e.Where == "" { // PostgreSQL checks foreign keys after the last row
+		return err
+	}
+	hasLine := in.HasCulprit() && (!in.blamed || in.seekCulprit(ctx))
+	keyConflict := e.Code == pgerror.UniqueViolation || e.Code == pgerror.ExclusionViolation
 	located := *e
 	switch {
-	case e.Where != "" && in.reader.Ended(): // an AFTER trigger
+	case !hasLine && (e.Where != "" || keyConflict): // an AFTER trigger or a deferrable constraint
 		return err
+	case !hasLine:
+		located.Where = "COPY " + in.copy.Table
+		return &located
 	case e.Where != "": // a routine that was called for the current row
 		located.Where += "\n" + in.reader.ErrorContext(in.copy.Table)
 		return &located
-	case e.Code == pgerror.ForeignKeyViolation || e.Code == pgerror.ExclusionViolation: // detected only at the end of the statement
-		return err
-	case e.Code == pgerror.UniqueViolation:
+	case keyConflict:
 		located.Where = in.reader.LineContext(in.copy.Table)
 		return &located
 	case e.DataType != "":

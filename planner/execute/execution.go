@@ -55,6 +55,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	e.init(ctx, p, params, settings, tx)
 	e.st.BeginRecording()
 	if err := e.start(ctx); err != nil {
+		e.writer.FindCopyCulprit(ctx, err)
 		e.st.DiscardRecording()
 		e.st.Meter.DiscardWritten()
 		e.st.Meter.NoteFailure(err)

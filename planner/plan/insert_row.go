@@ -188,6 +188,36 @@ func (n *Insert) Complete(env *expr.Env, values []datum.Datum) (InsertedRow, err
 	return InsertedRow{ID: id, Row: row, Values: values}, err
 }
 
+// Preview computes the row for a source row again, without side effects and without checking it. A column is NULL if its
+// value is not repeatable or cannot be computed.
+func (n *Insert) Preview(env *expr.Env, input []datum.Datum) []datum.Datum {
+	outer := env.Row
+	defer func() { env.Row = outer }()
+	values := make([]datum.Datum, len(n.Table.Columns))
+	compute := func(column int, x expr.Expr) {
+		if x == nil || !IsRepeatable(x) {
+			return
+		}
+		if v, err := x.Eval(env); err == nil {
+			values[column] = v
+		}
+	}
+	env.Row = input
+	for c, x := range n.Rows[0] {
+		compute(c, x)
+	}
+	env.Row = values
+	for _, g := range n.rules.generated {
+		compute(g.Column, g.Value)
+	}
+	return values
+}
+
+// IsRepeatable reports whether a statement can evaluate x again, with the same result and without running a user's code.
+func IsRepeatable(x expr.Expr) bool {
+	return !expr.HasRoutine(x) && expr.VolatilityOf(x) != expr.Volatile
+}
+
 // SerialPrivilege returns the privilege that a column's default needs because it calls nextval. ok is false if it needs none.
 func SerialPrivilege(c *catalog.Column) (need catalog.RequiredPrivilege, ok bool) {
 	need = catalog.RequiredPrivilege{OID: c.Sequence, Class: catalog.SequenceClass, Rights: privilege.Usage | privilege.Update, Any: true}

@@ -60,6 +60,7 @@ type insertExecution struct {
 	triggers    insertTriggers
 	only        *inputRow       // the row to insert, if the statement inserts its rows one by one
 	routed      [][]datum.Datum // the input rows, if they were routed to a subtable
+	routedAdded int             // the number of those rows that were computed without an error
 	// rejectMove is the rowsToModify.divert of ON CONFLICT DO UPDATE in a subtable.
 	rejectMove func(context.Context, []datum.Datum) (bool, error)
 }
@@ -348,6 +349,7 @@ func (in *insertExecution) build(ctx context.Context) error {
 		if err := in.add(ctx, 0, row); err != nil {
 			return err
 		}
+		in.routedAdded++
 	}
 	if in.routed != nil {
 		return nil
@@ -410,7 +412,7 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 	}
 	in.size, in.newRows = in.size+size, append(in.newRows, c)
 	if in.loader != nil {
-		return in.loader.chargeRow(ctx, size)
+		return in.wr.Settings.BlameInput(stmt.UnknownRow, in.loader.chargeRow(ctx, size))
 	}
 	if t, limit := in.n.Table, in.wr.svc.cfg.ReferenceRows; t.Placement.Replicated && len(in.newRows) > limit {
 		return txn.ErrTooManyReferenceRows(t, limit)
@@ -421,7 +423,7 @@ func (in *insertExecution) add(ctx context.Context, i int, input []datum.Datum) 
 	if err := in.wr.Held.Add(ctx, size); err != nil || in.only != nil || in.n.Source == nil || !in.wr.fillsBatch(in.n.Table, in.size) {
 		return err
 	}
-	return in.writeBatch(ctx)
+	return in.wr.Settings.BlameInput(stmt.UnknownRow, in.writeBatch(ctx))
 }
 
 // repeated reports whether an earlier row has the given id. If not, the caller must append the row next. Rows

@@ -65,6 +65,19 @@ type routedRows struct {
 	n        *plan.Insert
 	triggers insertTriggers
 	rows     [][]datum.Datum
+	// positions holds the position of each row in the input of COPY FROM. It is nil for other statements.
+	positions []int64
+}
+
+// culprit returns the position of the row that has caused an error, if the given number of rows had been computed.
+func (to *routedRows) culprit(computed int) int64 {
+	switch {
+	case len(to.positions) == 1:
+		return to.positions[0]
+	case computed < len(to.positions):
+		return to.positions[computed]
+	}
+	return stmt.UnknownRow
 }
 
 // add inserts a row of n.Table, at the latest in flush.
@@ -87,6 +100,9 @@ func (r *rowRouter) add(ctx context.Context, row []datum.Datum) error {
 	}
 	size := stmt.RowOverhead + operator.RowBytes(row)
 	to.rows, r.size = append(to.rows, row), r.size+size
+	if input := r.wr.Settings.Input; input != nil {
+		to.positions = append(to.positions, input.Position())
+	}
 	if err := r.wr.Held.Add(ctx, size); err != nil {
 		return err
 	}
@@ -128,7 +144,7 @@ func (r *rowRouter) flush(ctx context.Context) error {
 		if err := r.result.write(ctx, r.wr, func() error { return r.write(ctx, to) }); err != nil {
 			return r.wr.NoteError(to.n.Table, err)
 		}
-		to.rows = nil
+		to.rows, to.positions = nil, nil
 	}
 	r.wr.release(r.size)
 	r.pending, r.size = r.pending[:0], 0
@@ -151,7 +167,7 @@ func (r *rowRouter) write(ctx context.Context, to *routedRows) error {
 		}
 	}
 	if err := in.execute(ctx); err != nil {
-		return err
+		return wr.Settings.BlameInput(to.culprit(in.routedAdded), err)
 	}
 	if r.finishRows != nil {
 		return r.finishRows(ctx)

@@ -104,7 +104,7 @@ func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 		return sc.openHistory(s)
 	case *plan.CopyInput:
 		if sc.Settings.Input != nil {
-			return sc.Settings.Input(), nil
+			return sc.Settings.Input.Open(), nil
 		}
 	}
 	return nil, fmt.Errorf("scans: cannot read %T", s)

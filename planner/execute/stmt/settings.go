@@ -15,7 +15,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
-	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
@@ -95,8 +94,8 @@ type Settings struct {
 	NoTriggers bool
 	// Internal marks a statement that the client did not send, such as an ON COMMIT action. It fires no triggers.
 	Internal bool
-	// Input opens the rows that the client sends for COPY. Each call starts at the first row.
-	Input func() operator.Rows
+	// Input is nil unless the statement is a COPY FROM.
+	Input CopyInput
 	// Planning is the planning time, for EXPLAIN ANALYZE.
 	Planning time.Duration
 	// Notice sends a notice to the client, or a warning if its Code is in class 01. If it is nil, notices are
