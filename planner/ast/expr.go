@@ -227,6 +227,7 @@ type Collate struct {
 // Call is a call of a function, an aggregate or a window function.
 type Call struct {
 	Pos
+	Catalog  string // the database; empty unless the name has three parts
 	Schema   string // empty if the name is unqualified
 	Name     string
 	Args     []Expr

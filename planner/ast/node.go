@@ -59,8 +59,9 @@ func (n TableName) String() string {
 // TypeName is the name of a type.
 type TypeName struct {
 	Pos
-	Schema string // empty if the name is unqualified
-	Name   string // "int4", "varchar", "bpchar", "timestamptz", "serial", "my_type", ...
+	Catalog string // the database; empty unless the name has three parts
+	Schema  string // empty if the name is unqualified
+	Name    string // "int4", "varchar", "bpchar", "timestamptz", "serial", "my_type", ...
 	// Mods holds the type modifiers in parentheses. The type char without a length gets the modifier 1. The type
 	// float(n) gets no modifier, because it becomes float4 or float8.
 	Mods []int32

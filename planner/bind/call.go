@@ -17,6 +17,9 @@ import (
 
 // call binds a call of a function, aggregate or window function.
 func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
+	if err := b.names.checkQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
+		return nil, err
+	}
 	e = b.config.withoutVoidParams(e)
 	if x, err := b.userCall(e, p); x != nil || err != nil {
 		return x, err

@@ -20,6 +20,9 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	}
 	for i := range functions {
 		if call, ok := functions[i].Call.(*ast.Call); ok {
+			if err := b.names.checkQualifier(call, call.Catalog, call.Schema, call.Name); err != nil {
+				return nil, err
+			}
 			functions[i].Call = b.exprs.config.withoutVoidParams(call)
 		}
 	}

@@ -317,6 +317,9 @@ type ProcedureCall struct {
 
 // ProcedureCall resolves the procedure of a CALL statement and binds its arguments.
 func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
+	if err := b.names.checkQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
+		return nil, err
+	}
 	e = b.config.withoutVoidParams(e)
 	if err := checkArgumentList(e); err != nil {
 		return nil, err

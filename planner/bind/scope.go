@@ -225,7 +225,7 @@ func (b *columnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeR
 	schema, name := "", parts[len(parts)-1]
 	switch {
 	case len(parts) == 3:
-		if err := b.names.CheckDatabase(parts[0], strings.Join(parts, "."), at); err != nil {
+		if err := b.names.checkQualifier(at, parts[0], parts[1], name); err != nil {
 			return nil, err
 		}
 		schema = parts[1]

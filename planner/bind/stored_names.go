@@ -27,6 +27,7 @@ type storedNames struct {
 	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
 	uses            []catalog.NameReference   // the names in the stored text; nil while recording
 	edits           []textEdit                // changes to apply to the text before it is stored
+	databases       map[int]bool              // the positions of the database qualifiers to remove from the text
 	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
 	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
 	onField   func(namedField) // if not nil, it is called for each field that the text selects
@@ -194,6 +195,17 @@ func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
 	}
 }
 
+// noteDatabase records that the name at the given node begins with a database.
+func (n *storedNames) noteDatabase(at ast.Node) {
+	if n == nil || !n.recording {
+		return
+	}
+	if n.databases == nil {
+		n.databases = make(map[int]bool)
+	}
+	n.databases[at.Position()] = true
+}
+
 // recordLiterals makes n record the literals whose meaning could change: those of type regclass that name a table, view
 // or sequence, and those that depend on the current time.
 func (n *storedNames) recordLiterals(snap *catalog.Snapshot) *storedNames {
@@ -269,10 +281,15 @@ func (n *storedNames) splitText(ctx context.Context, text string, offset int) (p
 			edits = edits[1:]
 		}
 		edited := len(edits) > 0 && edits[0].at == at
-		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || edited && !tokens[i-1].IsPunctuation()) {
+		qualified := n.databases[at] && source.at(i+1) == "." && i+2 < len(tokens)
+		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || (edited || qualified) && !tokens[i-1].IsPunctuation()) {
 			part.WriteByte(' ')
 		}
 		part.WriteString(strings.Repeat("(", before[i]))
+		if qualified {
+			i += 2
+			first = tokens[i]
+		}
 		switch {
 		case !edited:
 			part.WriteString(source.at(i))

@@ -286,3 +286,13 @@ func (r *Resolver) CheckDatabase(name, whole string, at ast.Node) error {
 	}
 	return pgerror.New(pgerror.FeatureNotSupported, "cross-database references are not implemented: %s", whole).At(at.Position())
 }
+
+// checkQualifier is CheckDatabase for the name of a routine, a type or a column, whose first part is the database or empty.
+// Stored text loses that part, because the database may be renamed or copied. Text from an earlier release can still have it.
+func (r *Resolver) checkQualifier(at ast.Node, database, schema, name string) error {
+	if database == "" || r.stored != nil && !r.stored.recording {
+		return nil
+	}
+	r.stored.noteDatabase(at)
+	return r.CheckDatabase(database, database+"."+schema+"."+name, at)
+}

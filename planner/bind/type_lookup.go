@@ -29,6 +29,9 @@ var informationSchemaTypes = map[string]datum.Type{
 // TypeOrDomain is like TypeName, but also returns the domain if n names a domain or an array of one. Otherwise the
 // domain is nil.
 func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDomain, error) {
+	if err := r.checkQualifier(n, n.Catalog, n.Schema, n.Name); err != nil {
+		return datum.Type{}, nil, err
+	}
 	if t, ok := informationSchemaTypes[n.Name]; ok && n.Schema == "information_schema" {
 		if len(n.Bounds) > 0 {
 			t, _ = t.Array()

@@ -12,8 +12,10 @@ func (p *parser) call(first *lexer.Token, parts []string) (ast.Expr, error) {
 	case 1:
 	case 2:
 		c.Schema = parts[0]
+	case 3:
+		c.Catalog, c.Schema = parts[0], parts[1]
 	default:
-		return nil, p.unsupported(at(first), "a function name with more than two parts")
+		return nil, p.tooManyNames(at(first), parts...)
 	}
 	p.i++
 	if err := p.arguments(c); err != nil {
@@ -28,7 +30,7 @@ func (p *parser) call(first *lexer.Token, parts []string) (ast.Expr, error) {
 // typedLiteralWithModifiers handles type(n) 'string' for a type whose name is not a keyword. The type(n) part has
 // already been parsed as the call c.
 func (p *parser) typedLiteralWithModifiers(c *ast.Call, text *lexer.Token) (ast.Expr, error) {
-	typ := ast.TypeName{Pos: c.Pos, Schema: c.Schema, Name: c.Name}
+	typ := ast.TypeName{Pos: c.Pos, Catalog: c.Catalog, Schema: c.Schema, Name: c.Name}
 	for _, arg := range c.Args {
 		l, ok := arg.(*ast.Literal)
 		if !ok || l.Kind != ast.Integer || c.Distinct || c.OrderBy != nil || c.ArgNames != nil || c.Variadic {

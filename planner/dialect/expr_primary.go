@@ -154,11 +154,14 @@ func (p *parser) name() (ast.Expr, error) {
 			return nil, p.syntaxErrorAt(next)
 		}
 		return p.call(first, parts)
-	case next.Kind == lexer.KindString && len(parts) <= 2 && (len(parts) == 2 && first.IsColID() || len(parts) == 1 && first.IsFunctionName()):
+	case next.Kind == lexer.KindString && len(parts) <= 3 && (len(parts) > 1 && first.IsColID() || len(parts) == 1 && first.IsFunctionName()):
 		p.i++
 		typ := ast.TypeName{Pos: at(first), Name: parts[len(parts)-1]}
-		if len(parts) == 2 {
+		switch len(parts) {
+		case 2:
 			typ.Schema = parts[0]
+		case 3:
+			typ.Catalog, typ.Schema = parts[0], parts[1]
 		}
 		return typedLiteral(typ, next), nil
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -226,12 +227,15 @@ func (p *parser) qualifiedName() (ast.TableName, error) {
 			return name, err
 		}
 		if n == 3 {
-			return name, p.errorf(first.Pos, "improper qualified name (too many dotted names): %s.%s",
-				name.String(), next.Name)
+			return name, p.tooManyNames(first.Pos, name.String(), next.Name)
 		}
 		name.Catalog, name.Schema, name.Name = name.Schema, name.Name, next.Name
 	}
 	return name, nil
+}
+
+func (p *parser) tooManyNames(position ast.Pos, parts ...string) error {
+	return p.errorf(position, "improper qualified name (too many dotted names): %s", strings.Join(parts, "."))
 }
 
 // listOf parses a non-empty, comma-separated list. It calls one() to parse each item.

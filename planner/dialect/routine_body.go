@@ -44,10 +44,7 @@ func (p *parser) callStatement() (ast.Statement, error) {
 	if err != nil {
 		return nil, err
 	}
-	if name.Catalog != "" {
-		return nil, p.unsupported(position, "a procedure name with more than two parts")
-	}
-	st.Call = &ast.Call{Pos: position, Schema: name.Schema, Name: name.Name}
+	st.Call = &ast.Call{Pos: position, Catalog: name.Catalog, Schema: name.Schema, Name: name.Name}
 	if err := p.expectSymbol("("); err != nil {
 		return nil, err
 	}

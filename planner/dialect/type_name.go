@@ -122,10 +122,10 @@ func (p *parser) genericType() (ast.TypeName, error) {
 		if err != nil {
 			return out, err
 		}
-		if n == 2 {
-			return out, p.unsupported(out.Pos, "a three-part type name")
+		if n == 3 {
+			return out, p.tooManyNames(out.Pos, out.Catalog, out.Schema, out.Name, part.Name)
 		}
-		out.Schema, out.Name = out.Name, part.Name
+		out.Catalog, out.Schema, out.Name = out.Schema, out.Name, part.Name
 	}
 	if p.atSymbol("%") && p.peek(1).IsWord("type") {
 		return out, p.unsupported(out.Pos, "%%TYPE")
