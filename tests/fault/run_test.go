@@ -35,11 +35,32 @@ func configure(t *testing.T, length time.Duration, args ...string) config {
 // perform performs a run and returns its verdict.
 func perform(t *testing.T, cfg config) *verdict {
 	t.Helper()
+	keepArtifactsOfFailure(t)
 	v, err := start(cfg, artifactReporter{t}, t.Logf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return v
+}
+
+// keepArtifactsOfFailure keeps the history and the nodes' directories if the test fails, even without -artifacts. A seed does
+// not fix the timing, so a rare violation may never occur again.
+func keepArtifactsOfFailure(t *testing.T) {
+	artifacts := t.ArtifactDir()
+	t.Cleanup(func() {
+		if !t.Failed() || flag.Lookup("test.artifacts").Value.String() == "true" {
+			return
+		}
+		kept, err := os.MkdirTemp("", "ssmr-fault-")
+		if err == nil {
+			err = os.Rename(artifacts, filepath.Join(kept, "artifacts"))
+		}
+		if err != nil {
+			t.Logf("could not keep the history: %v", err)
+			return
+		}
+		t.Logf("the history and the nodes' directories are in %s", kept)
+	})
 }
 
 // artifactReporter creates directories that "go test -artifacts" keeps.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -161,29 +162,31 @@ func (*orderTraffic) checkIndex(c *client) error {
 	}).err
 }
 
-// checkInvariants checks each invariant with one statement.
+// checkInvariants checks each invariant with one statement. It reports all that are violated, because the combination tells a
+// missed cascade from a deleted row that a scan has found.
 func (*orderTraffic) checkInvariants(c *client) error {
 	return c.run("check invariants", func(ctx context.Context, o *operation) error {
+		var violated []string
 		for _, q := range []struct{ wrong, sql string }{
 			{"duplicate e-mail addresses", "SELECT email FROM customer GROUP BY email HAVING count(*) > 1"},
 			{"different first orders in the index and in the table", "SELECT a::text || b::text FROM (SELECT " +
 				"ARRAY(SELECT id FROM purchase ORDER BY state, total, id LIMIT 20) AS a, " +
 				"(SELECT (array_agg(id ORDER BY state, total, id))[:20] FROM purchase) AS b OFFSET 0) lists WHERE a <> b"},
-			{"orders without a customer", "SELECT p.id::text FROM purchase p LEFT JOIN customer c ON c.id = p.customer WHERE c.id IS NULL"},
+			{"orders without a customer", "SELECT p.id || ' of ' || p.customer FROM purchase p LEFT JOIN customer c ON c.id = p.customer WHERE c.id IS NULL"},
 			{"orders whose total differs from their lines", "SELECT coalesce(p.id, l.id) || ': ' || coalesce(p.total::text, 'none') || ', ' || coalesce(l.total::text, 'none') FROM purchase p " +
 				"FULL JOIN (SELECT id, sum(amount) AS total FROM line GROUP BY id) l ON l.id = p.id WHERE p.total IS DISTINCT FROM l.total"},
 		} {
-			rows, err := o.conn.Query(ctx, q.sql)
-			if err != nil {
-				return err
-			}
+			rows, _ := o.conn.Query(ctx, q.sql) // CollectRows returns its error
 			found, err := pgx.CollectRows(rows, pgx.RowTo[string])
-			if err != nil {
+			if err != nil && violated == nil {
 				return err
 			}
 			if len(found) > 0 {
-				return wrongResultError(fmt.Sprintf("there are %s: %v", q.wrong, found))
+				violated = append(violated, fmt.Sprintf("%s: %q", q.wrong, found))
 			}
+		}
+		if violated != nil {
+			return wrongResultError("there are " + strings.Join(violated, "; "))
 		}
 		return nil
 	}).err
