@@ -41,7 +41,7 @@ func applyAdvice(s *injector, c *client) bool {
 
 // autoBalance confines orchardTraffic to the tenants of one partition until the server begins to move them, and then injects a
 // failure. Moves are required only if the orchards are alone, because other load may make them useless. During this step, the
-// apples follow a dropped key.
+// apples follow a dropped key, which returns during a second failure.
 func autoBalance(s *injector, traffic *orchardTraffic, alone bool) {
 	splitRaftGroups(s)
 	if !s.settle() {
@@ -80,10 +80,16 @@ func autoBalance(s *injector, traffic *orchardTraffic, alone bool) {
 	}
 	if partitions > 1 {
 		s.announce("the server is moving the orchards %s", list)
-		pick(s.rnd, oracleLost, oracleLost, kill, restart, netsplit)(s) // the oracle's leader runs the plan
+		failOracle(s)
 	} else if alone {
 		s.verdict.addf("auto-balance", "the busy orchards %s are still in one partition after %s", list, balanceLimit)
 	}
 	s.requestInBackground("ALTER CLUSTER RESET (split_load)")
 	s.requestInBackground(dropKey + ", ADD CONSTRAINT apple_tree_fkey FOREIGN KEY (tree) REFERENCES tree")
+	failOracle(s)
+	// The injected errors begin after this step. The key's validation sends so many requests that they could fail every attempt.
+	s.settle()
 }
+
+// failOracle injects a failure that is likely to hit the oracle's leader, which runs the moves and the jobs.
+func failOracle(s *injector) { pick(s.rnd, oracleLost, oracleLost, kill, restart, netsplit)(s) }

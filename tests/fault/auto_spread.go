@@ -49,7 +49,7 @@ func autoSpread(s *injector, awaitsJob *atomic.Bool) {
 		return
 	}
 	s.wait(time.Millisecond, time.Second)
-	pick(s.rnd, oracleLost, oracleLost, kill, restart, netsplit)(s) // the oracle's leader runs the job
+	failOracle(s)
 	for _, n := range s.nodes {
 		n.ensureServing()
 	}
