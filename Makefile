@@ -182,7 +182,7 @@ nightly-simulation:
 	$(GO) run ./tests/simulation -seed $(SEED) -schedules 0 -duration 10m
 
 # Under the race detector, these tests would take many minutes each, or exceed their limits on memory or allocations.
-UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte|TestLongListsAreCancelable
+UNFIT_FOR_RACE = TestEveryFunctionRespectsResourceLimits|TestImmutableFunctionsIgnoreSettings|TestFunctionsNeverPanic|TestDamageIsNeverSilent|TestTooLong|TestParsingMemoryPerByte|TestLongListsAreCancelable|TestHotPathAllocations
 nightly-race:
 	$(GO) test -race -vet=off -parallel 2 -tags integration,long,cluster -timeout 60m -skip '^($(UNFIT_FOR_RACE))$$' $(addsuffix /...,$(SOURCES))
 
