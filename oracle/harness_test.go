@@ -36,6 +36,7 @@ type memoryGroup struct {
 	// before and after are called before and after a command is applied. If one returns an error, Propose returns
 	// that error.
 	before, after func(c state.Command) error
+	uncommitted   bool // the state machine is not told that its entries are stored
 }
 
 // newGroup returns a memoryGroup with a new state machine on an in-memory store.
@@ -90,7 +91,9 @@ func (g *memoryGroup) applyLocked(commands ...state.Command) []any {
 	if err := b.Commit(storage.NoSync); err != nil {
 		panic(fmt.Sprintf("commit: %v", err))
 	}
-	g.machine.Committed(g.index)
+	if !g.uncommitted {
+		g.machine.Committed(g.index)
+	}
 	return results
 }
 

@@ -140,18 +140,42 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 	return s, nil
 }
 
+// handler answers the encoded request of a method.
+type handler = func(ctx context.Context, req []byte) ([]byte, error)
+
 // handlers returns the handler of each of the oracle's methods.
-func (s *Service) handlers() map[uint16]func(context.Context, []byte) ([]byte, error) {
-	return map[uint16]func(context.Context, []byte) ([]byte, error){
+func (s *Service) handlers() map[uint16]handler {
+	return map[uint16]handler{
 		methodLocate: s.handleLocate, methodAssign: s.handleAssign, methodRelease: s.handleRelease,
-		methodMove: s.handleMove, methodSequence: s.handleSequence, methodSchema: s.handleSchema,
-		methodCatalog: s.handleCatalog, methodInitialise: s.handleInitialise, methodMoves: s.handleMoves,
+		methodMove: s.whenReadable(s.handleMove), methodSequence: s.handleSequence, methodSchema: s.whenReadable(s.handleSchema),
+		methodCatalog: s.handleCatalog, methodInitialise: s.whenReadable(s.handleInitialise), methodMoves: s.handleMoves,
 		methodHistory: s.handleHistory, methodFinalize: s.handleFinalize, methodRenew: s.handleRenew, methodFenceWait: s.handleFenceWait, methodPlaces: s.handlePlaces,
-		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.handleInstalled, methodExplicitPlacements: s.handleExplicitPlacements,
+		methodCancelMoves: s.handleCancelMoves, methodInstalled: s.whenReadable(s.handleInstalled), methodExplicitPlacements: s.handleExplicitPlacements,
 		methodBackupStatus: s.handleBackupStatus, methodSwapCluster: s.handleSwapCluster,
 		methodReturnSequenceValues: s.handleReturnSequenceValues,
 		methodChangeConsumer:       s.handleChangeConsumer, methodChangeLogStatus: s.handleChangeLogStatus, methodCatalogHistory: s.handleCatalogHistory,
 		methodCatalogAt: s.handleCatalogAt, methodSequenceHistory: s.handleSequenceHistory, methodReplyPage: s.handleReplyPage,
+	}
+}
+
+// whenReadable delays the reply of a handler that waits for a job or a batch, until the entry that finished it is readable.
+// Otherwise the caller's next read could return the directory or the catalog from before its own request.
+func (s *Service) whenReadable(handle handler) handler {
+	return func(ctx context.Context, req []byte) ([]byte, error) {
+		reply, err := handle(ctx, req)
+		readable := s.machine.Uncommitted()
+		if err != nil || readable == nil {
+			return reply, err
+		}
+		select {
+		case <-readable:
+			return reply, nil
+		case <-s.ctx.Done():
+		case <-time.After(longPollTimeout): // the disk may have stalled
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		return nil, afterLogging(&transport.NotLeader{}, true)
 	}
 }
 

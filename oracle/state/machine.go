@@ -43,6 +43,7 @@ type Machine struct {
 	nextInDoubt          bool                // the value of inDoubt after the next Committed
 	history, nextHistory historyView         // for readers, and after the next Committed
 	wakePending          bool
+	uncommitted          chan struct{}    // closed by the next Committed; nil if no entry awaits it
 	applying             *applyContext    // context of the log entry being applied; nil between entries
 	countersBefore       counters         // the counters before the current log entry
 	pendingAssignment    *AssignLocations // assignment that awaits a single-entry commit decision, or nil
@@ -104,6 +105,9 @@ func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	defer m.mu.Unlock()
 	m.applying, m.countersBefore = newApplyContext(&m.st, b, entry.Index), m.st.counters
 	m.applying.timestamps = entry.Clock
+	if m.uncommitted == nil {
+		m.uncommitted = make(chan struct{})
+	}
 }
 
 // Execute executes the next command of the current log entry.
@@ -247,6 +251,10 @@ func (m *Machine) Committed(uint64) {
 	m.mu.Lock()
 	updates, next, woken := m.updates, m.next, m.wakePending
 	m.updates, m.next, m.wakePending = nil, nil, false
+	if m.uncommitted != nil {
+		defer close(m.uncommitted)
+		m.uncommitted = nil
+	}
 	m.clock.Store(m.st.Clock)
 	if next != nil {
 		if m.oldSnapshots = append(m.oldSnapshots, m.snapshot.Swap(next)); len(m.oldSnapshots) > maxOldSnapshots {

@@ -47,6 +47,14 @@ func (m *Machine) Work() *PendingWork {
 // change, call Changed before reading the state.
 func (m *Machine) Changed() <-chan struct{} { return m.changed.Wait() }
 
+// Uncommitted returns a channel that is closed when the entries that have been applied so far become readable, or nil if
+// they are. Jobs, batches and requests reflect an entry as soon as it is applied, but the directory and the catalog only then.
+func (m *Machine) Uncommitted() <-chan struct{} {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.uncommitted
+}
+
 // WakeWaiters closes the channel returned by Changed although nothing has changed, so that the waiters can notice a
 // loss of leadership.
 func (m *Machine) WakeWaiters() { m.changed.Wake() }
