@@ -57,7 +57,13 @@ func newBank(t *testing.T, placement string) *bank {
 // open creates the table of accounts.
 func (b *bank) open(placement string) {
 	b.run("CREATE TABLE a (id int PRIMARY KEY, n int) WITH (placement = '" + placement + "')")
+	b.insertAccounts()
+}
+
+// insertAccounts also waits for the second phase of its commit, with which the test's first write would conflict.
+func (b *bank) insertAccounts() {
 	b.run(insertAccounts)
+	b.w.SettleCommits()
 }
 
 var insertAccounts = fmt.Sprintf("INSERT INTO a SELECT g, 100 FROM generate_series(1, %d) AS g", accounts)
@@ -72,7 +78,7 @@ func (b *bank) reset() {
 		return
 	}
 	b.truncate(t)
-	b.run(insertAccounts)
+	b.insertAccounts()
 }
 
 func (f *fixture) truncate(t *catalog.Table) {

@@ -123,7 +123,7 @@ func (w *Cluster) locks() (held []rpc.Lock, committing bool) {
 // settledStatus returns the status of the partitions after the two-phase commits in flight have ended, so that sizes,
 // and the plans that depend on them, are reproducible.
 func (w *Cluster) settledStatus() []rpc.Status {
-	w.await(w.pendingCommit)
+	w.SettleCommits()
 	return w.service.Status()
 }
 

@@ -16,6 +16,9 @@ func (w *Cluster) Settle() {
 	w.await(func() error { return cmp.Or(w.pendingCommit(), w.pendingJob()) })
 }
 
+// SettleCommits is like Settle, but waits only for the second phases of commits.
+func (w *Cluster) SettleCommits() { w.await(w.pendingCommit) }
+
 // await waits until pending returns nil, and until the state that it has observed is readable.
 func (w *Cluster) await(pending func() error) {
 	w.check(poll.Retry(poll.Timeout, pending))
