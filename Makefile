@@ -206,7 +206,7 @@ queries:
 	TEST_SEED=$(SEED) $(GO) test -count=1 -vet=off -timeout 15m -tags integration ./tests/sql/pgcompare -run TestRandomQueries -v -queries 4000 -agreeing 200
 
 # Targets outside the tiers.
-.PHONY: formats formats-fixture notices release vulnerabilities tenants fuzz
+.PHONY: formats formats-fixture notices release vulnerabilities figures tenants fuzz
 
 # Rewrites the golden files of stored and sent formats, then records them for a new format version. See docs/formats.md.
 formats:
@@ -231,6 +231,45 @@ release:
 VULNDB ?= https://vuln.go.dev
 vulnerabilities:
 	$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 -db $(VULNDB) ./server/ssmr-server
+
+# The figures of docs/reference/performance.md, as the median and the range of RUNS runs. They need an idle machine.
+RUNS ?= 3
+FIGURES = figures-requests figures-remote figures-throughput figures-reports figures-plans figures-loads \
+	figures-growth figures-tenants figures-noisy figures-pauses
+BENCH = $(GO) run ./tests/bench/repeat -runs $(RUNS) $(GO) run ./tests/bench
+.PHONY: $(FIGURES)
+figures: $(FIGURES)
+
+figures-requests:
+	$(BENCH) -only requests -time 1s -rounds 1
+
+figures-remote:
+	$(BENCH) -only requests -leads-nothing -variants read,page,tpcb,function,queue,write-keys -time 1s -rounds 1
+
+figures-throughput:
+	$(BENCH) -only read,update,hot,insert,read_write,tpcc -clients 16,64 -time 1s
+
+figures-reports:
+	$(BENCH) -only tpch
+
+figures-plans:
+	$(BENCH) -only plans -rounds 5
+
+figures-loads:
+	$(BENCH) -only singlenode -pgbench-scale 10 -time 1s
+
+# This benchmark repeats itself, because its chart shows all runs.
+figures-growth:
+	$(GO) run ./tests/bench -only scaleout -variants application -time 1500ms -runs $(RUNS) -chart docs/images/scale-out.svg
+
+figures-tenants:
+	$(BENCH) -only scaleout -variants unequal-tenants -cluster-sizes 3,12 -time 1500ms
+
+figures-noisy:
+	$(BENCH) -only noisytenant -nodes 6 -time 5s -rounds 1
+
+figures-pauses:
+	$(BENCH) -only pauses
 
 # The benchmark of multi-tenant applications in docs/reference/performance.md.
 tenants:

@@ -37,6 +37,8 @@
 // given. With 64 or more clients, PostgreSQL is also measured behind pgbouncer, if installed (-M extended, 16
 // connections, transaction pooling).
 //
+// "make figures" runs the workloads of docs/reference/performance.md three times each, through the command repeat.
+//
 // Absolute numbers mean little on a shared machine, so compare the ratios within one run. "CPU ms" is the CPU time
 // that all servers of a system used per transaction. It is more reliable than latency on a busy machine. "retries"
 // is the average number of times that pgbench retried a transaction because ssmr returned 40001.

@@ -199,11 +199,7 @@ func (all tpccCounts) summarize(length time.Duration) tpccResult {
 	for _, name := range slices.Sorted(maps.Keys(all.done)) {
 		n := max(all.done[name], 1)
 		done, took, retries = done+all.done[name], took+all.took[name], retries+all.retries[name]
-		out.detail += fmt.Sprintf("%s %.1f", name, ms(all.took[name])/float64(n))
-		if again := all.retries[name]; again > 0 {
-			out.detail += fmt.Sprintf(" (%.2f retries)", float64(again)/float64(n))
-		}
-		out.detail += ", "
+		out.detail += fmt.Sprintf("%s %.1f (%.2f retries), ", name, ms(all.took[name])/float64(n), float64(all.retries[name])/float64(n))
 	}
 	for _, text := range slices.Sorted(maps.Keys(all.errors)) {
 		out.detail += fmt.Sprintf("\n    %d times: %s", all.errors[text], text)
