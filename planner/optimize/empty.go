@@ -75,6 +75,41 @@ func (j *joinPlanner) markEmptyLeaves() error {
 	return nil
 }
 
+// markUnmatchedLeaves adds the condition false to each relation that must have NULL in a column, although a join condition
+// rejects that. required lists the conditions that the rows of n must satisfy to have any effect.
+func (j *joinPlanner) markUnmatchedLeaves(n joinNode, required []condition) {
+	switch n := n.(type) {
+	case *relationLeaf:
+		if slices.ContainsFunc(n.conds, func(c condition) bool { return isRejectedNullTest(c.Expr, required) }) {
+			n.conds = append(n.conds, j.condition(expr.NewBool(false)))
+		}
+	case *innerJoin:
+		required = slices.Concat(required, n.conds)
+		for _, item := range n.items {
+			j.markUnmatchedLeaves(item, required)
+		}
+	case *outerJoin:
+		var left, right []condition
+		if n.kind != plan.FullJoin {
+			left, right = required, n.on
+		}
+		j.markUnmatchedLeaves(n.left, left)
+		j.markUnmatchedLeaves(n.right, right)
+	}
+}
+
+// isRejectedNullTest reports whether x is "column IS NULL", and one of conds cannot then be true.
+func isRejectedNullTest(x expr.Expr, conds []condition) bool {
+	test, ok := asComparison(x)
+	tested, isColumn := test.operand.(*expr.Column)
+	if !ok || test.op != isNull || !isColumn || len(conds) > maxComparedTerms {
+		return false
+	}
+	return slices.ContainsFunc(conds, func(c condition) bool {
+		return isSmallExpr(c.Expr) && rejectsNulls(c.Expr, func(column int) bool { return column == tested.Index })
+	})
+}
+
 func exprsOf(conds []condition) []expr.Expr {
 	terms := make([]expr.Expr, len(conds))
 	for i, c := range conds {

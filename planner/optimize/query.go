@@ -64,6 +64,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		return nil, err
 	}
 	if len(j.leaves) > 1 {
+		j.markUnmatchedLeaves(tree, nil)
 		copyOneTimeFilters(tree, nil)
 	}
 	q, err = q.Rewrite(j.resolve)

@@ -63,6 +63,8 @@ func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, lis
 			selectivity *= min(sum, 1)
 		} else if test, ok := asComparison(x); ok && test.op == isNull && test.column() != nil && uint(test.column().Index) < uint(len(s.Columns)) {
 			selectivity *= max(s.Columns[test.column().Index].Nulls, 1/max(s.Count, 1))
+		} else if ok && test.op == "=" && test.column() == nil { // as in lower(email) = $1
+			selectivity *= min(valueEstimate(test.values, test.array)/statistics.DefaultDistinct, 1)
 		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) {
 			if bounds == nil {
 				bounds = make([]rangeSides, len(s.Columns))
