@@ -81,7 +81,7 @@ func (a *attempt) stage(ctx context.Context) error {
 }
 
 // lockWhenCaughtUp returns with all tables locked, and with their last changes collected. It gives the locks up again if those
-// changes are too many. It accepts twice as many each time, so the job ends even if the writers are faster.
+// changes are too many; see lastWindow.
 func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err error) {
 	var locks []locking.TableLock
 	for _, t := range a.change.currentTables() {
@@ -92,7 +92,7 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 		return a.catchUp(ctx)
 	}
 	wait := locking.LockWait{Timeout: a.session.Settings.LockTimeout, Concurrently: true, Meanwhile: prepare, WaitsAs: a.session.Settings.WaitsAs}
-	for accepted := batchRows(); ; accepted *= 2 {
+	for last := (lastWindow{limit: batchRows()}); ; {
 		if err := prepare(); err != nil {
 			return nil, err
 		}
@@ -100,13 +100,36 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 		if err != nil {
 			return nil, err
 		}
-		if err = a.briefly(ctx, a.copier.endWindow); err == nil && a.copier.backlog() <= accepted {
+		if err = a.briefly(ctx, a.copier.endWindow); err == nil && last.accepts(a.copier.backlog()) {
 			return unlock, nil
 		}
 		if unlock(); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// lastWindow decides whether the changes that are left under the locks are few enough to apply while the clients wait.
+type lastWindow struct {
+	limit    int // doubles with each rejected window
+	rejected int // the size of the previous window, or 0
+	growths  int // consecutive windows that were larger than their predecessors
+}
+
+// accepts also accepts any window after two growths. The writers are then faster than the job, and their backlog can grow
+// faster than the limit, so every further round would make the pause longer. One growth may be a single large transaction.
+func (w *lastWindow) accepts(changes int) bool {
+	if w.rejected > 0 && changes > w.rejected {
+		w.growths++
+	} else {
+		w.growths = 0
+	}
+	if changes <= w.limit || w.growths == 2 {
+		return true
+	}
+	w.limit *= 2
+	w.rejected = changes
+	return false
 }
 
 // catchUp applies changes until few are left, or until their number stops falling.
