@@ -8,15 +8,9 @@ import (
 
 // autoBalancing returns an early step of a combination with the switch auto-balance.
 func (r *testRun) autoBalancing() failure {
-	var traffic *orchardTraffic
-	for _, w := range r.workloads {
-		if orchards, ok := w.traffic.(*orchardTraffic); ok {
-			traffic = orchards
-		}
-	}
 	hasGroups := func(t table) bool { return t.grouped || t.groupName != "" || t.schema != "" }
 	alone := len(r.workloads) == 2 && !r.cfg.hasAutoTables() && !slices.ContainsFunc(r.tables(), hasGroups)
-	return failure{name: "auto-balance", inject: func(s *injector) { autoBalance(s, traffic, alone) }}
+	return failure{name: "auto-balance", inject: func(s *injector) { autoBalance(s, r.orchards(), alone) }}
 }
 
 // balanceLimit allows the server two decisions, each after a minute of load.

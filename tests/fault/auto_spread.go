@@ -11,7 +11,24 @@ import (
 
 // autoSpreading returns the first step of a combination with the switch auto-spread.
 func (r *testRun) autoSpreading() failure {
-	return failure{name: "auto-spread", inject: func(s *injector) { autoSpread(s, &r.cfg.combination.awaitsSpreading) }}
+	return failure{name: "auto-spread", inject: func(s *injector) {
+		// With limit:build-steps, the job commits 16 rows at a time. On a busy machine, the writers can then be many times faster,
+		// and the job would have to apply their backlog for longer than scaleStepLimit.
+		orchards := r.orchards()
+		defer orchards.slowed.Store(false)
+		defer time.AfterFunc(time.Minute, func() { orchards.slowed.Store(true) }).Stop()
+		autoSpread(s, &r.cfg.combination.awaitsSpreading)
+	}}
+}
+
+// orchards returns the run's orchardTraffic, or nil.
+func (r *testRun) orchards() *orchardTraffic {
+	for _, w := range r.workloads {
+		if orchards, ok := w.traffic.(*orchardTraffic); ok {
+			return orchards
+		}
+	}
+	return nil
 }
 
 // jobProgress describes the state of a job for awaitState, so that a job that advances has not stalled. It returns "none" if
@@ -61,7 +78,7 @@ func autoSpread(s *injector, awaitsJob *atomic.Bool) {
 const (
 	orchards       = 100
 	trees          = 3 * orchards
-	applesPerTree  = 8 // at the start
+	applesPerTree  = 3 // at the start
 	orchardsSchema = `
 CREATE TABLE orchard (id bigint PRIMARY KEY);
 CREATE TABLE tree (id bigint PRIMARY KEY, orchard bigint NOT NULL REFERENCES orchard, apples bigint);
@@ -71,7 +88,7 @@ CREATE INDEX ON apple (tree);
 CREATE UNIQUE INDEX ON apple (id);
 INSERT INTO orchard SELECT generate_series(0, %[1]d - 1);
 INSERT INTO tree SELECT g, g %% %[1]d, %[3]d FROM generate_series(0, %[2]d - 1) g;
-INSERT INTO apple (tree, filler) SELECT id, repeat('x', 300) FROM tree, generate_series(1, %[3]d)`
+INSERT INTO apple (tree, filler) SELECT id, repeat('x', 900) FROM tree, generate_series(1, %[3]d)`
 )
 
 // orchardTraffic is a multi-tenant application without placement options. Each tree counts its apples. The tables have more than
@@ -81,6 +98,8 @@ type orchardTraffic struct {
 	acknowledged, possible [trees]atomic.Int64
 	// busy lists the orchards that the clients use. If it is nil, they use all.
 	busy atomic.Pointer[[]int]
+	// slowed makes the clients write rarely.
+	slowed atomic.Bool
 }
 
 func (*orchardTraffic) setup(ctx context.Context, conn *pgx.Conn, _ *workloadEnv) error {
@@ -96,7 +115,7 @@ func (t *orchardTraffic) step(c *client) {
 	if busy := t.busy.Load(); busy != nil {
 		tree += pick(c.rnd, *busy...) - tree%orchards
 	}
-	if c.rnd.IntN(3) > 0 {
+	if c.rnd.IntN(3) > 0 || t.slowed.Load() && c.rnd.IntN(50) > 0 {
 		_ = t.count(c, fmt.Sprint("orchard = ", tree%orchards), trees/orchards) // the client has recorded any violation
 		return
 	}
