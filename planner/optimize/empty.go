@@ -19,23 +19,40 @@ func (p *Planner) contradictory(terms []expr.Expr) bool {
 	if len(terms) < 2 || len(terms) > maxComparedTerms {
 		return false
 	}
-	for i, term := range terms {
+	if rejectsNullTest(terms, terms) {
+		return true
+	}
+	for _, term := range terms {
 		column := constantColumn(term)
-		if column == nil {
+		c, _ := asComparison(term)
+		if column == nil || c.op == isNull {
 			continue
 		}
-		c, _ := asComparison(term)
-		for k, other := range terms {
-			switch {
-			case k == i || !isSmallExpr(other):
-			case c.op == isNull:
-				if rejectsNulls(other, func(c int) bool { return c == column.Index }) {
-					return true
-				}
-			case readsOnly(other, column) && !expr.Same(term, other):
-				if test := c.testOfValue(other); test != nil && p.isRuledOut(test(c.value())) {
-					return true
-				}
+		for _, other := range terms {
+			if !isSmallExpr(other) || !readsOnly(other, column) || expr.Same(term, other) {
+				continue
+			}
+			if test := c.testOfValue(other); test != nil && p.isRuledOut(test(c.value())) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rejectsNullTest reports whether one of the terms is "column IS NULL", and one of conds cannot then be true.
+func rejectsNullTest(conds, terms []expr.Expr) bool {
+	if len(conds) > maxComparedTerms {
+		return false
+	}
+	for _, term := range terms {
+		column := constantColumn(term)
+		if c, _ := asComparison(term); column == nil || c.op != isNull {
+			continue
+		}
+		for _, cond := range conds {
+			if isSmallExpr(cond) && rejectsNulls(cond, func(c int) bool { return c == column.Index }) {
+				return true
 			}
 		}
 	}
@@ -62,52 +79,33 @@ func (p *Planner) isRuledOut(cond expr.Expr) bool {
 	return outcome == plan.IsFalse || outcome == plan.IsNull
 }
 
-// markEmptyLeaves adds the condition false to each relation whose conditions no row can satisfy.
-func (j *joinPlanner) markEmptyLeaves() error {
-	for _, l := range j.leaves {
-		if err := j.planner.checkCancelled(); err != nil {
-			return err
-		}
-		if terms := exprsOf(l.conds); j.planner.contradictory(terms) || j.planner.contradictsOutput(l.rel, terms) {
-			l.conds = append(l.conds, j.condition(expr.NewBool(false)))
-		}
-	}
-	return nil
-}
-
-// markUnmatchedLeaves adds the condition false to each relation that must have NULL in a column, although a join condition
-// rejects that. required lists the conditions that the rows of n must satisfy to have any effect.
-func (j *joinPlanner) markUnmatchedLeaves(n joinNode, required []condition) {
+// markEmptyLeaves adds the condition false to each relation of n whose conditions no row can satisfy. required lists the join
+// conditions that the rows of n must satisfy to have any effect.
+func (j *joinPlanner) markEmptyLeaves(n joinNode, required []expr.Expr) error {
+	p := j.planner
 	switch n := n.(type) {
 	case *relationLeaf:
-		if slices.ContainsFunc(n.conds, func(c condition) bool { return isRejectedNullTest(c.Expr, required) }) {
+		if terms := exprsOf(n.conds); p.contradictory(terms) || p.contradictsOutput(n.rel, terms) || rejectsNullTest(required, terms) {
 			n.conds = append(n.conds, j.condition(expr.NewBool(false)))
 		}
 	case *innerJoin:
-		required = slices.Concat(required, n.conds)
+		required = slices.Concat(required, exprsOf(n.conds))
 		for _, item := range n.items {
-			j.markUnmatchedLeaves(item, required)
+			if err := j.markEmptyLeaves(item, required); err != nil {
+				return err
+			}
 		}
 	case *outerJoin:
-		var left, right []condition
+		var left, right []expr.Expr
 		if n.kind != plan.FullJoin {
-			left, right = required, n.on
+			left, right = required, exprsOf(n.on)
 		}
-		j.markUnmatchedLeaves(n.left, left)
-		j.markUnmatchedLeaves(n.right, right)
+		if err := j.markEmptyLeaves(n.left, left); err != nil {
+			return err
+		}
+		return j.markEmptyLeaves(n.right, right)
 	}
-}
-
-// isRejectedNullTest reports whether x is "column IS NULL", and one of conds cannot then be true.
-func isRejectedNullTest(x expr.Expr, conds []condition) bool {
-	test, ok := asComparison(x)
-	tested, isColumn := test.operand.(*expr.Column)
-	if !ok || test.op != isNull || !isColumn || len(conds) > maxComparedTerms {
-		return false
-	}
-	return slices.ContainsFunc(conds, func(c condition) bool {
-		return isSmallExpr(c.Expr) && rejectsNulls(c.Expr, func(column int) bool { return column == tested.Index })
-	})
+	return p.checkCancelled()
 }
 
 func exprsOf(conds []condition) []expr.Expr {

@@ -130,11 +130,6 @@ func readsWholeIndex(l *plan.IndexLookup) bool {
 	return l != nil && (l.Or == nil && l.Terms == nil && l.Keys.All || slices.ContainsFunc(l.Or, readsWholeIndex))
 }
 
-// hasNoKeys reports whether the conditions of l exclude each other.
-func hasNoKeys(l *plan.IndexLookup) bool {
-	return l.Or == nil && !l.Keys.All && len(l.Keys.Alternatives) == 0
-}
-
 // maxOrBranches limits both the lookups that replace one OR and the number of ORs tried per condition. Each OR is
 // tried together with all the other terms.
 const maxOrBranches = 16

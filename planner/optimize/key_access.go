@@ -49,7 +49,8 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		rest := slices.DeleteFunc(slices.Clone(left), func(x expr.Expr) bool { return x == nil })
 		a.Lookup = p.findLookup(&plan.Access{Table: t, All: true}, rest)
 	}
-	if a.All && (a.Lookup == nil || readsWholeIndex(a.Lookup) || hasNoKeys(a.Lookup)) && a.Entries == nil && p.contradictory(terms) {
+	readsAllRows := a.Lookup == nil || readsWholeIndex(a.Lookup)
+	if a.All && a.Entries == nil && (rejectsNullTest(terms, terms) || readsAllRows && p.contradictory(terms)) {
 		return p.ChooseAccess(to, t, secure, expr.NewBool(false))
 	}
 	addOneTimeFilters(a, all)

@@ -71,12 +71,9 @@ func valueCount(v *plan.KeyValues) int {
 	return len(v.Exprs)
 }
 
-// disjoint reports whether two lists of values are known to match no key in common.
+// disjoint reports whether two lists of constants are known to have no value in common.
 func disjoint(a, b *plan.KeyValues) bool {
-	if a.Null || b.Null {
-		return a.Null != b.Null // an equality never matches NULL
-	}
-	if a.Array != nil || b.Array != nil || !a.Type.Is(b.Type) || len(a.Exprs)*len(b.Exprs) > maxKeysPerAlternative {
+	if a.Array != nil || b.Array != nil || a.Null || b.Null || !a.Type.Is(b.Type) || len(a.Exprs)*len(b.Exprs) > maxKeysPerAlternative {
 		return false
 	}
 	for _, x := range a.Exprs {

@@ -60,11 +60,10 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.pushDown(top); err != nil {
 		return nil, err
 	}
-	if err := j.markEmptyLeaves(); err != nil {
+	if err := j.markEmptyLeaves(tree, nil); err != nil {
 		return nil, err
 	}
 	if len(j.leaves) > 1 {
-		j.markUnmatchedLeaves(tree, nil)
 		copyOneTimeFilters(tree, nil)
 	}
 	q, err = q.Rewrite(j.resolve)
