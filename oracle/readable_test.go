@@ -1,11 +1,16 @@
 package oracle
 
 import (
+	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -57,5 +62,35 @@ func wantReplyAfterCommit[C state.Command](o *oracleUnderTest, request func() er
 	g.machine.Committed(g.index)
 	if err := <-reply; err != nil {
 		o.t.Error(err)
+	}
+}
+
+// TestUnreadableReplyIsInterrupted checks that a handler stops waiting for its entry, and reports an unknown outcome.
+func TestUnreadableReplyIsInterrupted(t *testing.T) {
+	for name, end := range map[string]func(*Service){
+		"stalled disk": func(*Service) { time.Sleep(longPollTimeout) },
+		"shutdown":     func(s *Service) { s.stop() },
+	} {
+		bubble.Run(t, name, func(t *testing.T) {
+			s := &Service{machine: state.NewMachine()}
+			s.ctx, s.stop = context.WithCancel(t.Context())
+			defer s.stop()
+			s.machine.BeginEntry(replication.Entry{Index: 1}, nil)
+			finished := func(context.Context, []byte) ([]byte, error) { return nil, nil }
+			result := make(chan error, 1)
+			go func() {
+				_, err := s.whenReadable(finished)(t.Context(), nil)
+				result <- err
+			}()
+			synctest.Wait()
+			end(s)
+			synctest.Wait()
+			if len(result) == 0 {
+				t.Fatal("the handler still waits")
+			}
+			if err := <-result; !errors.Is(err, transport.ErrInterrupted) {
+				t.Errorf("the handler returned %v, want %v", err, transport.ErrInterrupted)
+			}
+		})
 	}
 }

@@ -159,7 +159,8 @@ func (s *Service) handlers() map[uint16]handler {
 }
 
 // whenReadable delays the reply of a handler that waits for a job or a batch, until the entry that finished it is readable.
-// Otherwise the caller's next read could return the directory or the catalog from before its own request.
+// Otherwise the caller's next read could return the directory or the catalog from before its own request. Unlike await,
+// it does not check for leadership, because a finished request stays finished under the next leader.
 func (s *Service) whenReadable(handle handler) handler {
 	return func(ctx context.Context, req []byte) ([]byte, error) {
 		reply, err := handle(ctx, req)

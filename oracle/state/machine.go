@@ -30,9 +30,10 @@ type Machine struct {
 	clock    atomic.Uint64 // logical clock of the state that is readable from space
 	// inDoubt is true while a transaction that changes the catalog is prepared but not finalized. The transaction's
 	// rows may already be visible.
-	inDoubt atomic.Bool
-	feed    *UpdateFeed
-	changed broadcast.Signal // signalled when jobs, batches or the version floor change
+	inDoubt   atomic.Bool
+	feed      *UpdateFeed
+	changed   broadcast.Signal // signalled when jobs, batches or the version floor change
+	committed broadcast.Signal // signalled when the applied entries become readable
 
 	mu                   sync.RWMutex // guards the fields below; Apply takes the write lock
 	st                   state
@@ -43,7 +44,7 @@ type Machine struct {
 	nextInDoubt          bool                // the value of inDoubt after the next Committed
 	history, nextHistory historyView         // for readers, and after the next Committed
 	wakePending          bool
-	uncommitted          chan struct{}    // closed by the next Committed; nil if no entry awaits it
+	uncommitted          bool             // an applied entry awaits Committed
 	applying             *applyContext    // context of the log entry being applied; nil between entries
 	countersBefore       counters         // the counters before the current log entry
 	pendingAssignment    *AssignLocations // assignment that awaits a single-entry commit decision, or nil
@@ -105,9 +106,7 @@ func (m *Machine) BeginEntry(entry replication.Entry, b *storage.Batch) {
 	defer m.mu.Unlock()
 	m.applying, m.countersBefore = newApplyContext(&m.st, b, entry.Index), m.st.counters
 	m.applying.timestamps = entry.Clock
-	if m.uncommitted == nil {
-		m.uncommitted = make(chan struct{})
-	}
+	m.uncommitted = true
 }
 
 // Execute executes the next command of the current log entry.
@@ -251,10 +250,7 @@ func (m *Machine) Committed(uint64) {
 	m.mu.Lock()
 	updates, next, woken := m.updates, m.next, m.wakePending
 	m.updates, m.next, m.wakePending = nil, nil, false
-	if m.uncommitted != nil {
-		defer close(m.uncommitted)
-		m.uncommitted = nil
-	}
+	m.uncommitted = false
 	m.clock.Store(m.st.Clock)
 	if next != nil {
 		if m.oldSnapshots = append(m.oldSnapshots, m.snapshot.Swap(next)); len(m.oldSnapshots) > maxOldSnapshots {
@@ -267,6 +263,7 @@ func (m *Machine) Committed(uint64) {
 	if len(updates) > 0 || next != nil {
 		m.feed.publish(updates)
 	}
+	m.committed.Wake()
 	if woken {
 		m.changed.Wake()
 	}

@@ -52,7 +52,10 @@ func (m *Machine) Changed() <-chan struct{} { return m.changed.Wait() }
 func (m *Machine) Uncommitted() <-chan struct{} {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.uncommitted
+	if !m.uncommitted {
+		return nil
+	}
+	return m.committed.Wait()
 }
 
 // WakeWaiters closes the channel returned by Changed although nothing has changed, so that the waiters can notice a
