@@ -6,7 +6,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -239,11 +238,10 @@ func valueEstimate(list []expr.Expr, array expr.Expr) float64 {
 	return defaultArrayKeys
 }
 
-// expressionKeyValues estimates the number of distinct values of each key of x that is an expression, by evaluating it on
-// the sample. The result is indexed by key position. x may be nil.
+// expressionKeyValues estimates the number of distinct values of each key of x that is an expression; see distinctInSample.
+// The result is indexed by key position. x may be nil.
 func (e *accessEstimator) expressionKeyValues(x *catalog.Index) (distinct map[int]float64) {
-	const maxRows = 200
-	if x == nil || e.stats == nil || len(e.stats.Rows) == 0 {
+	if x == nil || e.stats == nil {
 		return nil
 	}
 	for n, k := range x.Keys {
@@ -251,29 +249,13 @@ func (e *accessEstimator) expressionKeyValues(x *catalog.Index) (distinct map[in
 			continue
 		}
 		key, err := decodeIndexExpr(k.Value)
-		known := false
-		if err == nil {
-			key, known, err = e.planner.bindToSample(e.stats, 0, key)
-		}
-		if err != nil || !known || expr.HasRoutine(key) {
+		if err != nil {
 			continue
-		}
-		env := &expr.Env{Env: sqlfn.Env{Interrupt: e.planner.Folder.Interrupt}}
-		env.LimitWork(maxSampleWork)
-		seen, tried := map[uint64]bool{}, 0.0
-		for i := 0; i < len(e.stats.Rows); i += len(e.stats.Rows)/maxRows + 1 {
-			env.Row = e.stats.Rows[i]
-			if v, err := key.Eval(env); err == nil && !v.IsNull() {
-				seen[datum.Hash(0, v)] = true
-				tried++
-			}
 		}
 		if distinct == nil {
 			distinct = map[int]float64{}
 		}
-		if distinct[n] = float64(len(seen)); distinct[n] > 0.9*tried { // few repeats: the table has many more values
-			distinct[n] = max(distinct[n], e.rows/defaultRowsPerKey)
-		}
+		distinct[n] = e.planner.distinctInSample(e.planner.sampleEnv(), e.stats, key, e.rows)
 	}
 	return distinct
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -333,8 +332,7 @@ func (p *Planner) seriesRows(s *plan.Series) (rows float64, known bool) {
 		if err != nil || !known || expr.HasRoutine(x) {
 			return 0, false
 		}
-		env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
-		env.LimitWork(maxSampleWork)
+		env := p.sampleEnv()
 		v, err := x.Eval(env)
 		if err != nil || v.IsNull() {
 			return 0, false

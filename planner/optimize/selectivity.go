@@ -1,6 +1,7 @@
 package optimize
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -35,10 +36,16 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 	return selectivity
 }
 
-// estimateSelectivity implements sampleSelectivity. It modifies list.
-func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, list []expr.Expr) float64 {
+// sampleEnv returns an environment for evaluating expressions on a sample, with a budget of maxSampleWork.
+func (p *Planner) sampleEnv() *expr.Env {
 	env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
 	env.LimitWork(maxSampleWork)
+	return env
+}
+
+// estimateSelectivity implements sampleSelectivity. It modifies list.
+func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, list []expr.Expr) float64 {
+	env := p.sampleEnv()
 	selectivity := 1.0
 	var tried []expr.Expr
 	var bounds []rangeSides // indexed by column
@@ -64,7 +71,8 @@ func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, lis
 		} else if test, ok := asComparison(x); ok && test.op == isNull && test.column() != nil && uint(test.column().Index) < uint(len(s.Columns)) {
 			selectivity *= max(s.Columns[test.column().Index].Nulls, 1/max(s.Count, 1))
 		} else if ok && test.op == "=" && test.column() == nil { // as in lower(email) = $1
-			selectivity *= min(valueEstimate(test.values, test.array)/statistics.DefaultDistinct, 1)
+			distinct := cmp.Or(p.distinctInSample(env, s, test.operand, s.Count), statistics.DefaultDistinct)
+			selectivity *= min(valueEstimate(test.values, test.array)/distinct, 1)
 		} else if column, side := boundedColumn(x); side != 0 && column >= 0 && column < len(s.Columns) {
 			if bounds == nil {
 				bounds = make([]rangeSides, len(s.Columns))
@@ -101,6 +109,29 @@ func (p *Planner) estimateSelectivity(t *logical.Table, s *statistics.Table, lis
 		share = min(share, max(rareSelectivity(env, s, tried), 1/max(s.Count, 1)))
 	}
 	return selectivity * share
+}
+
+// distinctInSample estimates the number of distinct values of x in a table of the given size, by evaluating it on the sample.
+// x uses table column positions. The result is 0 if x cannot be evaluated.
+func (p *Planner) distinctInSample(env *expr.Env, s *statistics.Table, x expr.Expr, rows float64) float64 {
+	const maxRows = 200
+	x, known, err := p.bindToSample(s, 0, x)
+	if err != nil || !known || expr.HasRoutine(x) {
+		return 0
+	}
+	seen, tried := map[uint64]bool{}, 0.0
+	for i := 0; i < len(s.Rows); i += len(s.Rows)/maxRows + 1 {
+		env.Row = s.Rows[i]
+		if v, err := x.Eval(env); err == nil && !v.IsNull() {
+			seen[datum.Hash(0, v)] = true
+			tried++
+		}
+	}
+	distinct := float64(len(seen))
+	if distinct > 0.9*tried { // few repeats: the table has many more values
+		return max(distinct, rows/defaultRowsPerKey)
+	}
+	return distinct
 }
 
 // withoutRedundantTerms removes the terms that test only a column that another term fixes to one value. They hold for all of that

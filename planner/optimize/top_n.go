@@ -6,7 +6,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -101,8 +100,7 @@ func (p *Planner) limitRows(l *plan.Limit) float64 {
 		if err != nil || !known {
 			return defaultLimitRows
 		}
-		env := &expr.Env{Env: sqlfn.Env{Interrupt: p.Folder.Interrupt}}
-		env.LimitWork(maxSampleWork)
+		env := p.sampleEnv()
 		v, err := x.Eval(env)
 		if err != nil || v.IsNull() {
 			return defaultLimitRows
