@@ -3,10 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 )
 
 // autoSpreading returns the first step of a combination with the switch auto-spread.
@@ -14,9 +17,11 @@ func (r *testRun) autoSpreading() failure {
 	return failure{name: "auto-spread", inject: func(s *injector) {
 		// With limit:build-steps, the job commits 16 rows at a time. On a busy machine, the writers can then be many times faster,
 		// and the job would have to apply their backlog for longer than scaleStepLimit.
-		orchards := r.orchards()
-		defer orchards.slowed.Store(false)
-		defer time.AfterFunc(time.Minute, func() { orchards.slowed.Store(true) }).Stop()
+		if slices.Contains(r.cfg.combination.limits, string(inject.BuildSteps)) {
+			orchards := r.orchards()
+			defer orchards.slowed.Store(false)
+			defer time.AfterFunc(time.Minute, func() { orchards.slowed.Store(true) }).Stop()
+		}
 		autoSpread(s, &r.cfg.combination.awaitsSpreading)
 	}}
 }

@@ -30,6 +30,8 @@ type combination struct {
 	sequence []failure
 	// injected is the content of the control file of internal/testhooks/inject.
 	injected string
+	// limits lists the limits that the servers shrink.
+	limits []string
 	// autoPercent is the share of the tables that get the policy auto, unless they need placement groups.
 	autoPercent int
 	// archive makes the cluster archive its changes, from which random instants are restored at the end.
@@ -150,6 +152,7 @@ func (cfg *config) drawHooks(c *choices) {
 			limits = append(limits, string(name))
 		}
 	}
+	cfg.combination.limits = limits
 	cfg.env = append(cfg.env, "FAULT_LIMITS="+strings.Join(limits, ","))
 }
 
