@@ -479,11 +479,14 @@ func (p *subplan) applyTopN(t *logical.Table, first *topNLimit) (err error) {
 	if first.goal == nil {
 		line := &pipelineBuilder{planner: p.planner, q: &logical.Select{Limit: first.limit}, scan: scan, stage: scan}
 		line.sort(order)
-		if first.limit.Offset == nil {
-			line.shareLimit()
-		}
-		if *stage = line.stage; scan.Goal != nil {
-			*stage = &plan.Limit{Input: scan, Count: first.limit.Count}
+		line.shareLimit()
+		*stage = line.stage
+		if scan.Goal != nil {
+			count, err := p.planner.rowsToRead(first.limit)
+			if err != nil {
+				return err
+			}
+			*stage = &plan.Limit{Input: scan, Count: count}
 		}
 	} else {
 		p.planner.readInBatches(scan, order, first.goal)

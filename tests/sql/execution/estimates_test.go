@@ -118,6 +118,7 @@ func TestFirstRowsOfAllPlacementGroups(t *testing.T) {
 		const partitions = 12
 		s := startNode(t, "--partitions", fmt.Sprint(partitions))
 		s.exec(`CREATE TABLE post (org int, id int, at int, PRIMARY KEY (org, id)) WITH ('placement.group' = 'org'); CREATE INDEX ON post (at)`)
+		s.exec(`CREATE TABLE note (id int PRIMARY KEY, body text); INSERT INTO note SELECT g * 7, 'n' FROM generate_series(1, 20) g`)
 		s.exec(`INSERT INTO post SELECT CASE WHEN g % 2 = 0 OR g > 5900 THEN 0 WHEN g % 3 = 0 THEN 1 ELSE g % 101 END, g, g / 3 FROM generate_series(1, 6000) g`)
 		s.awaitIndexBuilds()
 		s.exec("ANALYZE")
@@ -126,13 +127,17 @@ func TestFirstRowsOfAllPlacementGroups(t *testing.T) {
 			for _, page := range [][2]int{{10, 0}, {50, 0}, {7, 93}, {300, 0}, {20, 2500}, {100, 5950}} {
 				for _, order := range []string{"at, id", "at DESC, id DESC"} {
 					clauses := fmt.Sprintf("ORDER BY %s LIMIT %d OFFSET %d", order, page[0], page[1])
-					s.want("SELECT id FROM post "+clauses, s.exec("SELECT id FROM (SELECT g AS id, g / 3 AS at FROM generate_series(1, 6000) g) p "+clauses))
+					for _, from := range []string{"SELECT id FROM %s ", "SELECT id, body FROM %s LEFT JOIN note USING (id) "} {
+						const generated = "(SELECT g AS id, g / 3 AS at FROM generate_series(1, 6000) g) p"
+						s.want(fmt.Sprintf(from, "post")+clauses, s.exec(fmt.Sprintf(from, generated)+clauses))
+					}
 				}
 			}
 			s.exec("ROLLBACK")
 		}
 		s.wantAtMost("SELECT id FROM post ORDER BY at DESC LIMIT 100", "Rows Scanned", 100*partitions/3)
 		s.wantAtMost("SELECT id FROM post ORDER BY at LIMIT 100", "Rows Scanned", 100*partitions/2)
+		s.wantAtMost("SELECT id, body FROM post LEFT JOIN note USING (id) ORDER BY at LIMIT 20 OFFSET 80", "Rows Scanned", 100*partitions/2)
 	})
 }
 
