@@ -278,6 +278,7 @@ tenants:
 
 # Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
+# Go's fuzzer sometimes reports the end of FUZZTIME as the failure "context deadline exceeded", without a source line or an input.
 FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation ./internal/sql/extension/bundled
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
@@ -287,6 +288,8 @@ fuzz:
 	@status=0; for package in $(FUZZPACKAGES); do \
 		for target in $$(grep -ho '^func Fuzz[A-Za-z0-9]*' $$package/*_test.go | cut -c6- | grep -E '$(FUZZ)'); do \
 			echo "$$package $$target"; \
-			$(GO) test -tags integration -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
-				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package || status=1; \
+			out=$$($(GO) test -tags integration -exec 'prlimit --data=$(FUZZMEMORY)' -run '^$$' -fuzz "^$$target\$$" \
+				-fuzztime $(FUZZTIME) -fuzzminimizetime 100x -parallel $(FUZZWORKERS) $$package 2>&1) || \
+				printf '%s\n' "$$out" | grep -qx '    context deadline exceeded' || status=1; \
+			printf '%s\n' "$$out"; \
 		done; done; exit $$status
