@@ -62,8 +62,7 @@ func readStreamFrame(r *bufio.Reader) (kind byte, payload []byte, err error) {
 	if n < 1 || n > maxStreamFrame {
 		return 0, nil, fmt.Errorf("%w: invalid frame length %d", codec.ErrMalformed, n)
 	}
-	payload = make([]byte, n-1)
-	_, err = io.ReadFull(r, payload)
+	payload, err = wire.ReadFull(r, nil, int(n-1))
 	return head[4], payload, err
 }
 

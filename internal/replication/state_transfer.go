@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -175,15 +176,8 @@ func readStreamFrame(r io.Reader, buf []byte) (kind byte, body []byte, err error
 	if n > frameMaxBytes {
 		return 0, buf, fmt.Errorf("%w: frame of %d bytes", errMalformedMessage, n)
 	}
-	if cap(buf) < int(n) {
-		buf = make([]byte, n)
-	}
-	buf = buf[:n]
-	if _, err := io.ReadFull(r, buf); err != nil {
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		return 0, buf, err
+	if buf, err = wire.ReadFull(r, buf, int(n)); err != nil {
+		return 0, nil, err
 	}
 	if crc32.Checksum(buf, castagnoli) != binary.BigEndian.Uint32(head[4:]) {
 		return 0, buf, fmt.Errorf("%w: frame checksum mismatch", errMalformedMessage)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -151,7 +152,7 @@ func appendFrame(dst []byte, kind byte, id uint64, parts ...[]byte) []byte {
 func readFrame(r *bufio.Reader) (kind byte, id uint64, body []byte, err error) {
 	kind, id, size, err := readFrameHeader(r)
 	if err == nil {
-		body, err = readBody(r, size)
+		body, err = wire.ReadFull(r, nil, size)
 	}
 	return kind, id, body, err
 }
@@ -167,18 +168,4 @@ func readFrameHeader(r *bufio.Reader) (kind byte, id uint64, size int, err error
 		return 0, 0, 0, fmt.Errorf("invalid frame length %d", n)
 	}
 	return head[4], binary.BigEndian.Uint64(head[5:]), int(n - (1 + 8)), nil
-}
-
-// readBody reads n bytes. The buffer grows as data arrives, so a false length cannot force a large allocation.
-func readBody(r io.Reader, n int) ([]byte, error) {
-	body := make([]byte, min(n, 1<<20))
-	for got := 0; ; {
-		if _, err := io.ReadFull(r, body[got:]); err != nil || len(body) == n {
-			return body, err
-		}
-		got = len(body)
-		grown := make([]byte, min(n, 2*got))
-		copy(grown, body)
-		body = grown
-	}
 }

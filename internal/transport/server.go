@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/fanout"
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 )
@@ -71,7 +72,7 @@ func (t *Transport) serveCalls(conn net.Conn, from object.NodeID, epoch string) 
 			out.reply(ctx, member, id, nil, ErrOverloaded)
 			continue
 		}
-		body, err := readBody(r, size)
+		body, err := wire.ReadFull(r, nil, size)
 		if err != nil {
 			return
 		}

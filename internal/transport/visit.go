@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -61,7 +62,7 @@ func (t *Transport) serveVisit(conn net.Conn, from object.NodeID) {
 	if err != nil || kind != frameRequest || size < 2 || size > maxVisitBytes {
 		return
 	}
-	body, err := readBody(r, size)
+	body, err := wire.ReadFull(r, nil, size)
 	if err != nil {
 		return
 	}
