@@ -192,7 +192,8 @@ func (a *logAdmission) finish(number uint64, commands int) {
 }
 
 // result waits for the outcome of the proposal. If a single command has to wait in the state machine's lock queue,
-// the outcome is a *state.PendingCommand, and the caller must call finishAfter.
+// the outcome is a *state.PendingCommand, and the caller must call finishAfter. If ctx ends while the proposal is in flight,
+// the error is an *inFlightError.
 func (e admittedEntry) result(ctx context.Context) (any, error) {
 	outcome, err := e.proposal.Result(ctx)
 	e.passCrashPoint(ctx)
@@ -203,7 +204,10 @@ func (e admittedEntry) result(ctx context.Context) (any, error) {
 	case waits:
 	case errors.Is(err, replication.ErrUndecided):
 		e.detach()
+		finished := make(chan struct{})
+		err = &inFlightError{err, finished}
 		go func() { // exits at the latest when the replica stops
+			defer close(finished)
 			outcome, _ := e.proposal.Result(context.Background())
 			if pending, waits := outcome.(*state.PendingCommand); waits {
 				<-pending.Done()
@@ -215,6 +219,14 @@ func (e admittedEntry) result(ctx context.Context) (any, error) {
 	}
 	return outcome, err
 }
+
+// inFlightError means that the sender has stopped waiting for commands that may still be applied.
+type inFlightError struct {
+	error
+	finished <-chan struct{} // closed once this leader has applied the commands or no longer can
+}
+
+func (e *inFlightError) Unwrap() error { return e.error }
 
 // finishAfter is called when the sender stops waiting for a command in the lock queue. The command may still
 // execute later, so it stays in flight until p is done.

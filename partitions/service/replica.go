@@ -88,7 +88,7 @@ func (r *replica) propose(ctx context.Context, encoded []byte, body command.Body
 // payload. The caller sets resent if an earlier attempt may already be in the log. The leader must then not
 // reject the command without proposing it, because the earlier attempt may have taken effect and only the log can
 // tell.
-func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byte, body command.Body, resent bool) (any, error) {
+func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byte, body command.Body, resent bool) (_ any, err error) {
 	if !r.group.IsLeader() {
 		return nil, r.notLeader()
 	}
@@ -119,7 +119,6 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		}
 	}
 	var pass *rowlocks.Request
-	var err error
 	leaving, endMove := r.beginMove(body)
 	defer endMove()
 	if leaving != nil {
@@ -138,7 +137,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	// The locks are held until the command is applied. A session that gets one of them next therefore reads its
 	// writes.
 	committed := false
-	defer func() { r.releaseCommandLocks(pass, committed) }()
+	defer func() { r.releaseCommandLocks(pass, committed, err) }()
 	// The command may use a lock that was revoked from another transaction. The revocation must be replicated first,
 	// or that transaction could reclaim the lock from the next leader and commit too.
 	if err := r.locks.awaitCheckpoint(ctx); err != nil {

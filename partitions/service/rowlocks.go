@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -371,9 +372,9 @@ func addMoveLocks(q *rowlocks.Request, b *command.Depart) {
 	q.IDs, q.Spans, q.Mode = append(q.IDs, b.Objects...), append(q.Spans, b.Spans...), command.ForUpdate
 }
 
-// releaseCommandLocks is called once the commands have been applied or never will be. If committed is true, it also
-// releases all row locks of their transaction.
-func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
+// releaseCommandLocks is called when the sender stops waiting for the commands, with the error that it gets. If committed is
+// true, it also releases all row locks of their transaction.
+func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool, err error) {
 	if !q.Owner.IsZero() {
 		switch {
 		case committed:
@@ -382,6 +383,14 @@ func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool) {
 			r.locks.EndCommit(q)
 		}
 		return // do not recycle q: the lock table may still refer to it
+	}
+	if inFlight, ok := errors.AsType[*inFlightError](err); ok {
+		// A session that got the locks now would read rows that are about to change or to leave the Raft group.
+		go func() {
+			<-inFlight.finished
+			r.releaseCommandLocks(q, false, nil)
+		}()
+		return
 	}
 	r.locks.Done(q)
 	recycleLockRequest(q)

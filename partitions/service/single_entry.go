@@ -14,7 +14,7 @@ import (
 )
 
 // ExecuteSingleEntry implements rpc.Service.
-func (s *Service) ExecuteSingleEntry(ctx context.Context, from object.NodeID, assign []byte, commands []rpc.Command, resent bool) ([]any, error) {
+func (s *Service) ExecuteSingleEntry(ctx context.Context, from object.NodeID, assign []byte, commands []rpc.Command, resent bool) (_ []any, err error) {
 	if len(commands) == 0 {
 		return nil, rpc.ErrMalformed
 	}
@@ -65,7 +65,7 @@ func (s *Service) ExecuteSingleEntry(ctx context.Context, from object.NodeID, as
 		return nil, err
 	}
 	committed := false
-	defer func() { replicas[0].releaseCommandLocks(pass, committed) }()
+	defer func() { replicas[0].releaseCommandLocks(pass, committed, err) }()
 	if err := replicas[0].locks.awaitCheckpoint(ctx); err != nil {
 		return nil, err
 	}
