@@ -254,10 +254,12 @@ func (w *writeOperation) writePart(ctx context.Context, batch routing.Batch) err
 
 // target returns the target of item i. A create never reports an object as absent, so it needs no proof of that.
 func (w *writeOperation) target(i int) command.Target {
-	if w.cmd.Kind == command.Create {
-		return w.Items[i].Target
+	if w.cmd.Kind != command.Create {
+		return w.Target(i)
 	}
-	return w.Target(i)
+	target := w.Items[i].Target
+	target.MaybeStale = w.MayLackEntry(i)
+	return target
 }
 
 // commandFor builds the command for one batch.
@@ -274,8 +276,10 @@ func (w *writeOperation) commandFor(ctx context.Context, batch routing.Batch) (*
 			return nil, err
 		}
 		part.Targets[n] = w.target(i)
-		// If one object is not at its cached location, the others must not be written.
-		part.Targets[n].MaybeStale = w.cmd.Kind != command.Create && w.Items[i].From == plan.FromCache && !w.Items[i].OwnWrite
+		if w.cmd.Kind != command.Create {
+			// If one object is not at its cached location, the others must not be written.
+			part.Targets[n].MaybeStale = w.Items[i].From == plan.FromCache && !w.Items[i].OwnWrite
+		}
 	}
 	return &part, nil
 }

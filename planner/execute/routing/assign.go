@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -136,7 +137,7 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 			continue
 		}
 		if l, ok := tr.router.directory.Lookup(it.ID); ok && l.Partition != 0 {
-			if uint64(l.Version) <= uint64(tr.Table.Version) && !tr.Table.Grouped() {
+			if uint64(l.Version) <= uint64(tr.Table.Version) && !tr.Table.Grouped() { // for placement groups, see MayLackEntry
 				old = append(old, i)
 				continue
 			}
@@ -152,6 +153,21 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 		missing -= found
 	}
 	return missing, nil
+}
+
+// MayLackEntry reports whether the location of item i is a cached one that is older than the table's descriptor. It may then date
+// from when the table had static placement, and the directory may have no entry for it. Other nodes would not find an object that
+// was created there, so a create must set command.Target.MaybeStale. The partition still accepts it if it owns the object's
+// placement group.
+func (tr *Tracker) MayLackEntry(i int) bool {
+	it, t := &tr.Items[i], tr.Table
+	if t.Placement.Static || it.From != plan.FromCache || it.OwnWrite {
+		return false
+	}
+	if t.IndexEntries { // its version is not from the oracle's clock
+		t = cmp.Or(tr.Catalog.RowTable(t.ID), t)
+	}
+	return uint64(it.Version) <= uint64(t.Version)
 }
 
 // confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's

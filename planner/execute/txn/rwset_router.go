@@ -163,8 +163,11 @@ func (p *rwsetRouter) buildParts(ctx context.Context) ([]command.ParticipantPart
 				continue
 			}
 			t := it.Target
-			// A cached location must be verified by the partition, unless the transaction creates the object.
-			t.MaybeStale = it.From == plan.FromCache && !(p.write && o.Revision == 0 && o.Kind == command.EffectPut)
+			// The partition must verify a cached location. That of a new object only needs a directory entry.
+			t.MaybeStale = it.From == plan.FromCache
+			if p.write && o.Revision == 0 && o.Kind == command.EffectPut {
+				t.MaybeStale = b.MayLackEntry(i)
+			}
 			parts.Add(it.Partition, p.buffer.state.Effect(o, t, p.write))
 		}
 	}

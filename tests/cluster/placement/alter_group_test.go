@@ -163,3 +163,57 @@ func hintOf(err error) string {
 	}
 	return ""
 }
+
+// A static placement group that has returned to its home has no directory entry, but nodes still cache its location. If it is
+// empty when the groups stop being static, its next row must get an entry. A cascade would otherwise not find that row.
+func TestInsertIntoGroupThatWasStatic(t *testing.T) {
+	for name, insert := range map[string]string{
+		"one row":        "INSERT INTO note VALUES (1)",
+		"several rows":   "INSERT INTO note VALUES (1), (2), (3)",
+		"query":          "INSERT INTO note SELECT generate_series(1, 3)",
+		"upsert":         "INSERT INTO note VALUES (1) ON CONFLICT DO NOTHING",
+		"read committed": "BEGIN ISOLATION LEVEL READ COMMITTED; INSERT INTO purchase VALUES (1, 1, 1); COMMIT",
+		"serializable":   "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO purchase VALUES (1, 1, 1); COMMIT",
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { testInsertIntoGroupThatWasStatic(t, insert) })
+		})
+	}
+}
+
+func testInsertIntoGroupThatWasStatic(t *testing.T, insert string) {
+	c := testcluster.Start(t, 1, harness.Hash, "--partitions", "4", "--raft-groups", "1")
+	conn := harness.Connect(t, c.Nodes[0])
+	const grouped = " WITH ('placement.group' = 'id', 'placement.group_name' = 'purchases')"
+	harness.MustExec(t, conn, "CREATE TABLE customer (id int PRIMARY KEY)")
+	harness.MustExec(t, conn, "CREATE TABLE note (id int PRIMARY KEY)"+grouped)
+	harness.MustExec(t, conn, "CREATE TABLE purchase (id int PRIMARY KEY, customer int REFERENCES customer ON DELETE CASCADE, code int, UNIQUE (id, code))"+grouped)
+	for _, sql := range []string{
+		"CREATE INDEX ON purchase (customer) WITH (scope = 'global')",
+		"INSERT INTO customer VALUES (1)",
+		"INSERT INTO note VALUES (1)",
+		"MOVE GROUP purchases WHERE id = 1 TO PARTITION 1",
+		"MOVE GROUP purchases WHERE id = 1 TO PARTITION 2",
+		"MOVE GROUP purchases TO POLICY UNPIN",
+		"DELETE FROM note",
+		"ALTER PLACEMENT GROUP purchases SET (placement = 'least_loaded')",
+		insert,
+	} {
+		harness.MustExec(t, conn, sql)
+		c.Settle()
+	}
+
+	c.Nodes[0].Kill() // empties the cache
+	c.Start()
+	conn = harness.Connect(t, c.Nodes[0])
+	// Whether or not this insert finds the key, it leaves a directory entry. A new one may name another partition.
+	_, _ = conn.Exec(t.Context(), "BEGIN; INSERT INTO purchase VALUES (1, 1, 2)")
+	harness.MustExec(t, conn, "ROLLBACK")
+	harness.MustExec(t, conn, "DELETE FROM customer WHERE id = 1")
+	harness.MustExec(t, conn, "DELETE FROM note WHERE id = 1")
+	var orphans, notes int
+	err := conn.QueryRow(t.Context(), "SELECT (SELECT count(*) FROM purchase), (SELECT count(*) FROM note WHERE id + 0 = 1)").Scan(&orphans, &notes)
+	if err != nil || orphans != 0 || notes != 0 {
+		t.Errorf("the deletes have left %d purchases without a customer and %d notes (%v), want none", orphans, notes, err)
+	}
+}
