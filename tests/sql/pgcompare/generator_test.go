@@ -157,6 +157,9 @@ func (g *generator) indexes() {
 			}
 			where := pick("", "", "", " WHERE a = 2", " WHERE b IS NOT NULL", " WHERE a > 1 AND b IS NOT NULL")
 			scope := pick("", "", " /*ssmr WITH (scope = 'global') ssmr*/")
+			if g.large && len(keys) > 1 { // a global index needs all of its keys, so PostgreSQL would have a better schema
+				scope = ""
+			}
 			g.schema = append(g.schema, fmt.Sprintf("CREATE INDEX ON %s (%s)%s%s", t.name, strings.Join(keys, ", "), scope, where))
 		}
 	}

@@ -45,6 +45,11 @@ func compareRandomWrites(t *testing.T, s *servers, count int, schema func(writer
 				sql += "; " + g.statement()
 			}
 			got, want := rowsOf(t, ours, own.Replace(sql)), rowsOf(t, theirs, sql)
+			if first, second, two := strings.Cut(sql, "; "); two && !strings.HasPrefix(got, "ERROR") && strings.HasPrefix(want, "ERROR 23503") {
+				// If a cascade updates a row that the transaction has written, PostgreSQL checks the row's unchanged keys again. That
+				// fails if another cascade has yet to delete the row. Separate transactions must accept the statements.
+				want = rowsOf(t, theirs, "BEGIN; "+first+"; COMMIT; "+second)
+			}
 			if strings.HasPrefix(got, "ERROR 23") && strings.HasPrefix(want, "ERROR 23") {
 				rejected++
 				got = want
