@@ -155,6 +155,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if with := r.withDependentLocks(body); with != nil {
 		encoded, body = command.WithBody(encoded, with), with
 	}
+	var probed command.Body // the command that a probe has replaced
 	if why != 0 || r.needsEvaluation(body, 1) {
 		sent := []rpc.Command{{Partition: r.id, Encoded: encoded, Body: body}}
 		if !resent {
@@ -167,6 +168,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		}
 		// An earlier attempt may have been applied, and a new evaluation would see its writes. Only ask for its outcome.
 		probe := rpc.OutcomeProbes(sent)[0]
+		probed = body
 		encoded, body = probe.Encoded, probe.Body
 	}
 	if less := r.machine.LimitCost(body); less != nil {
@@ -197,6 +199,9 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	}
 	if err != nil {
 		return nil, err
+	}
+	if probed != nil { // a probe looks like a complete transaction, although the outcome may be that of one staged part
+		body = probed
 	}
 	committed = rpc.Commits(body, outcome)
 	r.recordExecuted(body, outcome)

@@ -206,12 +206,14 @@ func (b rejectionError) Error() string {
 //
 //   - command.LocksLost: the transaction has lost locks that it depends on, or must verify them after a split.
 //   - command.RowLocked: a transaction that spans Raft groups or has staged effects hit a row lock, which it must not
-//     wait for. Or a write by key range did, which may not need that row.
+//     wait for. Or a write by key range did, which may not need that row. Or a resent command did.
 //   - command.Cancelled: the commands do not fit in one log entry.
 //
-// A command does not wait if an earlier attempt may be in the log (resent). A schema change does not wait
-// either, because it already waited for its table lock. If that lock was lost, the schema change revokes the row
-// locks on the table, because they no longer protect the rows that their holders read.
+// A command does not wait if an earlier attempt may be in the log (resent), because the lock's holder may be waiting for that
+// attempt. After a rejection, the caller must only fetch the outcome of that attempt (see rpc.OutcomeProbes).
+//
+// A schema change does not wait either, because it already waited for its table lock. If that lock was lost, the schema change
+// revokes the row locks on the table, because they no longer protect the rows that their holders read.
 func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands ...command.Body) (*rowlocks.Request, error) {
 	table, err := r.rowLocks()
 	if inject.Enabled && err == nil && !resent {
@@ -260,11 +262,12 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 	case len(q.IDs)+len(q.Spans) == 0:
 	case !resent && !spansRaftGroups && !noWait:
 		err = r.awaitLock(ctx, table, q)
-	case !table.Acquire(q) && table.Cancel(q) && !resent:
+	case !table.Acquire(q) && (table.Cancel(q) || !table.Granted(q)):
 		err = rejectionError(command.RowLocked)
 	}
 	if err != nil && q.Grant != (command.LockGrant{}) {
 		table.EndCommit(q)
+		q.Grant = command.LockGrant{} // or releaseCommandLocks would end the commit again
 	}
 	return q, err
 }

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -69,4 +70,93 @@ func testLocksOutlastSender(t *testing.T, body command.Body) {
 	if isLocked(t, n.Client, 1000, command.ForKeyShare) {
 		t.Error("the row is still locked after the command was applied")
 	}
+}
+
+// The first attempt of a resent command may have been lost before it reached the log. The command must then not write a row
+// that a session has locked. If the first attempt was executed, the sender must get its outcome without a wait.
+func TestResentCommandRespectsRowLocks(t *testing.T) {
+	for _, kind := range []string{"write", "prepare", "single entry"} {
+		bubble.Run(t, kind+" was lost", func(t *testing.T) { testResentCommand(t, kind, false) })
+		bubble.Run(t, kind+" was executed", func(t *testing.T) { testResentCommand(t, kind, true) })
+	}
+}
+
+func testResentCommand(t *testing.T, kind string, executed bool) {
+	n := NewClusterOf(t, New, 1, 1, nil)[0]
+	Fill(t, n.Client, 1, 1)
+	k := incrementCommand(kind)
+	send := func(resent bool) any { return Must(sendCommand(TestContext(t), n, kind, k, resent)) }
+	want := int64(0)
+	if executed {
+		send(false)
+		want = 1
+	}
+	owner := n.Client.NewTransaction()
+	defer n.Client.Unlock(owner)
+	MustLock(t, n.Client, owner, 1, 1000)
+
+	rejection := rpc.RejectionOf(send(true))
+	if executed && rejection != nil || !executed && (rejection == nil || rejection.Reason != command.EvaluationStale) {
+		t.Errorf("the resent command got the rejection %+v", rejection)
+	}
+	if got := ValueOf(t, n.Client, 1, 1000); got != want {
+		t.Errorf("the locked row has the value %d, want %d", got, want)
+	}
+}
+
+// incrementCommand returns a command that increments object 1000.
+func incrementCommand(kind string) rpc.Command {
+	var body command.Body = IncrementOf(1000)
+	if kind != "write" {
+		body = &command.Prepare{
+			Transaction: object.TransactionID{Node: "gone", Incarnation: 1, Sequence: 1}, Participants: []object.PartitionID{1},
+			Part: command.TransactionPart{Writes: []*command.Write{IncrementOf(1000)}},
+		}
+	}
+	return rpc.NewCommand(1, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0, body)
+}
+
+func sendCommand(ctx context.Context, n *Node[*Service], kind string, k rpc.Command, resent bool) (any, error) {
+	if kind != "single entry" {
+		return n.Service.Execute(ctx, n.ID, k, resent)
+	}
+	outcomes, err := n.Service.ExecuteSingleEntry(ctx, n.ID, nil, []rpc.Command{k}, resent)
+	if err != nil {
+		return nil, err
+	}
+	return outcomes[0], nil
+}
+
+// A resent Prepare that meets another session's lock has not committed its transaction, even if its first attempt was staged.
+// The transaction therefore keeps its own locks.
+func TestResentPrepareKeepsItsLocks(t *testing.T) { bubble.Test(t, testResentPrepareKeepsItsLocks) }
+
+func testResentPrepareKeepsItsLocks(t *testing.T) {
+	n := NewClusterOf(t, New, 1, 1, nil)[0]
+	Fill(t, n.Client, 1, 2)
+	owner, other := n.Client.NewTransaction(), n.Client.NewTransaction()
+	defer n.Client.Unlock(owner)
+	defer n.Client.Unlock(other)
+	k := incrementCommand("prepare")
+	b := *k.Body.(*command.Prepare)
+	b.Owner, b.Grant, b.More = owner, Must(n.Client.Lock(TestContext(t), 1, LockOf(owner, 1001))).Grant, true
+	k = k.WithBody(&b)
+	Must(n.Service.Execute(TestContext(t), n.ID, k, false))
+	r := Must(n.Service.replica(1))
+	r.locks.ReleaseObjects(owner, []object.ID{IDOf(1000)})
+	if !r.locks.Acquire(&rowlocks.Request{Owner: other, Mode: command.ForUpdate, IDs: []object.ID{IDOf(1000)}, Partition: 1}) {
+		t.Fatal("the other session did not get its lock")
+	}
+
+	if vote := Must(n.Service.Execute(TestContext(t), n.ID, k, true)).(*command.Vote); !vote.Yes() {
+		t.Fatalf("the resent command got %+v, want the first attempt's yes vote", vote)
+	}
+	if got := r.locks.GrantOf(owner); got != b.Grant {
+		t.Fatalf("the transaction has the grant %v, want %v", got, b.Grant)
+	}
+	commit := &rowlocks.Request{Owner: owner, Grant: b.Grant}
+	if !r.locks.BeginCommit(commit) || !r.locks.IsCommitting(owner, func() bool { return false }) {
+		t.Error("the next command of the commit does not protect the locks")
+	}
+	r.locks.EndCommit(commit)
 }
