@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/partitions/state"
 )
@@ -52,8 +53,9 @@ type admittedEntry struct {
 }
 
 // propose enqueues a command after all previously admitted ones. It waits while a latch blocks the command. After
-// an error, the command is not in the log and never will be. cost is the value of state.Machine.Cost.
-func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (admittedEntry, error) {
+// an error, the command is not in the log and never will be. term is the argument of checkTerm, and cost is the value of
+// state.Machine.Cost.
+func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, term uint64, p object.PartitionID, encoded []byte, body command.Body, cost time.Duration) (admittedEntry, error) {
 	a.passProposal(ctx, crashpoint.Hook.Before, body)
 	var began time.Time
 	if isStep(body, cost) {
@@ -69,6 +71,9 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.
 			return admittedEntry{}, err
 		}
 	}
+	if err := checkTerm(g, term); err != nil {
+		return admittedEntry{}, err
+	}
 	proposal, err := g.Enqueue(encoded, cost)
 	if err != nil {
 		return admittedEntry{}, err
@@ -76,22 +81,37 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, p object.
 	return admittedEntry{a, a.track(p, body), 1, proposal, began}, nil
 }
 
+// anyTerm is the argument of checkTerm for a command that holds no row locks.
+const anyTerm = 0
+
+// checkTerm fails unless this node leads in the term in which a command got its row locks. It must follow all waits of the
+// command. The node may have lost and regained its leadership meanwhile, and a new term discards the locks of commands.
+func checkTerm(g raftGroupHandle, term uint64) error {
+	if term == anyTerm {
+		return nil
+	}
+	if role := g.Role(); !role.Leading || role.Term != term {
+		return &transport.NotLeader{Leader: role.Leader}
+	}
+	return nil
+}
+
 // proposeSingleEntry is like propose, for commands that execute atomically in one log entry. The commands argument
 // is used to wait for latches and to track the commands while they are in flight. The addressed argument holds
 // the log entry's contents: the same commands, optionally preceded by a command for the oracle.
-func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, commands []rpc.Command, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
+func (a *logAdmission) proposeSingleEntry(ctx context.Context, g raftGroupHandle, term uint64, commands []rpc.Command, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
 	a.passProposal(ctx, crashpoint.Hook.Before, commands[0].Body)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err := a.awaitLatches(ctx, noAge, commands); err != nil {
 		return admittedEntry{}, err
 	}
-	return a.enqueueSingleEntry(g, commands, addressed, cost)
+	return a.enqueueSingleEntry(g, term, commands, addressed, cost)
 }
 
 // proposeEvaluated is like proposeSingleEntry, for one or more commands that were evaluated on the leader. If any
 // of the read sets has changed since the evaluation, it proposes nothing and returns false.
-func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, commands []rpc.Command, cost time.Duration, reads []*readSet) (e admittedEntry, ok bool, err error) {
+func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, term uint64, commands []rpc.Command, cost time.Duration, reads []*readSet) (e admittedEntry, ok bool, err error) {
 	a.passProposal(ctx, crashpoint.Hook.Before, commands[0].Body)
 	addressed := make([]replication.AddressedCommand, len(commands))
 	for i, c := range commands {
@@ -113,12 +133,15 @@ func (a *logAdmission) proposeEvaluated(ctx context.Context, g raftGroupHandle, 
 			return admittedEntry{}, false, nil
 		}
 	}
-	e, err = a.enqueueSingleEntry(g, commands, addressed, cost)
+	e, err = a.enqueueSingleEntry(g, term, commands, addressed, cost)
 	return e, err == nil, err
 }
 
 // enqueueSingleEntry enqueues commands that execute atomically in one log entry. The caller holds a.mu.
-func (a *logAdmission) enqueueSingleEntry(g raftGroupHandle, commands []rpc.Command, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
+func (a *logAdmission) enqueueSingleEntry(g raftGroupHandle, term uint64, commands []rpc.Command, addressed []replication.AddressedCommand, cost time.Duration) (admittedEntry, error) {
+	if err := checkTerm(g, term); err != nil {
+		return admittedEntry{}, err
+	}
 	proposal, err := g.EnqueueSingleEntry(addressed, cost)
 	if err != nil {
 		return admittedEntry{}, err

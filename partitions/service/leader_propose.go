@@ -46,8 +46,9 @@ func (r *replica) inheritQueue() {
 }
 
 // executeEvaluated executes commands of one Raft group in one log entry, after evaluating those that need it on the
-// leader. For a single command it returns that command's outcome, and for several an []any of outcomes.
-func executeEvaluated(ctx context.Context, replicas []*replica, commands []rpc.Command) (any, error) {
+// leader. For a single command it returns that command's outcome, and for several an []any of outcomes. lockTerm is the
+// argument of checkTerm.
+func executeEvaluated(ctx context.Context, lockTerm uint64, replicas []*replica, commands []rpc.Command) (any, error) {
 	a, g := replicas[0].admission, replicas[0].group
 	role := g.Role()
 	if !role.Leading {
@@ -113,7 +114,7 @@ evaluating:
 		}
 		// The check of the read sets and the proposal are one step, so no conflicting write can enter the log between
 		// them. The commands carry the term, because this node does not see the writes of another leader.
-		e, entered, err := a.proposeEvaluated(ctx, g, ready, costOf(replicas, ready), reads)
+		e, entered, err := a.proposeEvaluated(ctx, g, lockTerm, ready, costOf(replicas, ready), reads)
 		switch {
 		case errors.Is(err, replication.ErrTooLarge):
 			return failureOutcome(commands, 0, &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,

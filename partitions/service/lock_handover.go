@@ -125,7 +125,9 @@ func (r *replica) checkLocksUsable(ctx context.Context, q *rowlocks.Request) err
 	if err := r.locks.awaitCheckpoint(ctx); err != nil {
 		return err
 	}
-	if !r.locks.leads(q.Term()) {
+	// The role alone is not enough. After a step-down, Raft fails the entries in flight before the role changes. That releases
+	// their locks, although the next leader may apply them.
+	if !r.group.IsLeader() || !r.locks.leads(q.Term()) {
 		return r.notLeader()
 	}
 	return r.group.CheckOwned()

@@ -59,11 +59,11 @@ func testLargeTransactionStepsYield(t *testing.T) {
 	} {
 		a, g := new(logAdmission), new(queueGroup)
 		a.pacer.next = time.Now().Add(time.Hour)
-		if _, err := a.propose(ended, g, 1, nil, c.body, c.cost); err != nil {
+		if _, err := a.propose(ended, g, anyTerm, 1, nil, c.body, c.cost); err != nil {
 			t.Errorf("%s, alone: %v", name, err)
 		}
 		enter(t, a, g, 1, &command.Write{})
-		if _, err := a.propose(ended, g, 1, nil, c.body, c.cost); errors.Is(err, context.Canceled) != c.waits {
+		if _, err := a.propose(ended, g, anyTerm, 1, nil, c.body, c.cost); errors.Is(err, context.Canceled) != c.waits {
 			t.Errorf("%s, concurrent with another: %v", name, err)
 		}
 	}

@@ -36,7 +36,7 @@ func updateOf(ids ...int) *command.Write {
 
 func enter(t *testing.T, a *logAdmission, g raftGroupHandle, p object.PartitionID, body command.Body) admittedEntry {
 	t.Helper()
-	e, err := a.propose(TestContext(t), g, p, nil, body, 0)
+	e, err := a.propose(TestContext(t), g, anyTerm, p, nil, body, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,15 +108,15 @@ func testLatch(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(TestContext(t))
 	cancel()
-	if _, err := a.propose(ctx, g, 1, nil, updateOf(5), 0); !errors.Is(err, context.Canceled) {
+	if _, err := a.propose(ctx, g, anyTerm, 1, nil, updateOf(5), 0); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the command was admitted: %v", err)
 	}
-	if _, err := a.proposeSingleEntry(ctx, g, []rpc.Command{{Partition: 2, Body: updateOf(1)}, {Partition: 1, Body: updateOf(5)}}, nil, 0); !errors.Is(err, context.Canceled) {
+	if _, err := a.proposeSingleEntry(ctx, g, anyTerm, []rpc.Command{{Partition: 2, Body: updateOf(1)}, {Partition: 1, Body: updateOf(5)}}, nil, 0); !errors.Is(err, context.Canceled) {
 		t.Fatalf("the single-entry commit was admitted: %v", err)
 	}
 	in := make(chan error)
 	go func() {
-		_, err := a.propose(TestContext(t), g, 1, []byte("late"), updateOf(5), 0)
+		_, err := a.propose(TestContext(t), g, anyTerm, 1, []byte("late"), updateOf(5), 0)
 		in <- err
 	}()
 	s.close()
@@ -143,14 +143,14 @@ func testWritersWaitForSwitchover(t *testing.T) {
 	enter(t, a, g, 1, updateOf(5))
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: spans, CopyOnly: true})
 	enter(t, a, g, 1, &command.Depart{To: 2, Spans: []command.Span{{Start: IDOf(30), End: IDOf(40)}}})
-	if _, _, err := a.proposeEvaluated(over, g, []rpc.Command{{Partition: 1, Body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
+	if _, _, err := a.proposeEvaluated(over, g, anyTerm, []rpc.Command{{Partition: 1, Body: updateOf(15)}}, 0, []*readSet{later}); !errors.Is(err, context.Canceled) {
 		t.Fatalf("a writer was admitted: %v", err)
 	}
-	if _, err := a.propose(over, g, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
+	if _, err := a.propose(over, g, anyTerm, 1, nil, &command.Depart{To: 2, Spans: spans}, 0); err != nil {
 		t.Fatalf("the switchover was not admitted: %v", err)
 	}
 	later.close()
-	if _, err := a.propose(over, g, 1, nil, updateOf(15), 0); err != nil {
+	if _, err := a.propose(over, g, anyTerm, 1, nil, updateOf(15), 0); err != nil {
 		t.Fatalf("a writer was not admitted after the switchover: %v", err)
 	}
 }

@@ -81,7 +81,7 @@ type replica struct {
 
 // propose proposes a command to the log. See logAdmission.propose.
 func (r *replica) propose(ctx context.Context, encoded []byte, body command.Body) (admittedEntry, error) {
-	return r.admission.propose(ctx, r.group, r.id, encoded, body, r.machine.Cost(body))
+	return r.admission.propose(ctx, r.group, anyTerm, r.id, encoded, body, r.machine.Cost(body))
 }
 
 // execute executes a command through the log. encoded is the complete encoded command, and body is its decoded
@@ -159,7 +159,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if why != 0 || r.needsEvaluation(body, 1) {
 		sent := []rpc.Command{{Partition: r.id, Encoded: encoded, Body: body}}
 		if !resent {
-			outcome, err := executeEvaluated(ctx, []*replica{r}, sent)
+			outcome, err := executeEvaluated(ctx, pass.Term(), []*replica{r}, sent)
 			if err == nil {
 				committed = rpc.Commits(body, outcome)
 				r.recordExecuted(body, outcome)
@@ -181,7 +181,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		}
 		defer r.backlog.remove(table, cost)
 	}
-	e, err := r.admission.propose(ctx, r.group, r.id, encoded, body, cost)
+	e, err := r.admission.propose(ctx, r.group, pass.Term(), r.id, encoded, body, cost)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return errorOutcome(body, pgerror.New(pgerror.ProgramLimitExceeded,
 			"command of %d bytes does not fit in a log entry", len(encoded))), nil

@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/transport"
 	. "github.com/ssmr/ssmr/partitions/partitionstest"
 	"github.com/ssmr/ssmr/partitions/rpc"
 )
@@ -159,4 +162,73 @@ func testResentPrepareKeepsItsLocks(t *testing.T) {
 		t.Error("the next command of the commit does not protect the locks")
 	}
 	r.locks.EndCommit(commit)
+}
+
+// The locks of a command end with the term. If the node leads again when the command is about to be proposed, a session may
+// have locked the row in between.
+func TestCommandIsProposedInTermOfItsLocks(t *testing.T) {
+	move := incrementCommand("write").WithBody(&command.Depart{Move: 100, To: 2, Objects: []object.ID{IDOf(1000)}})
+	bubble.Run(t, "move", func(t *testing.T) { testCommandOutlastsTerm(t, "move", move) })
+	for _, kind := range []string{"write", "prepare", "single entry"} {
+		bubble.Run(t, kind, func(t *testing.T) { testCommandOutlastsTerm(t, kind, incrementCommand(kind)) })
+	}
+}
+
+func testCommandOutlastsTerm(t *testing.T, kind string, k rpc.Command) {
+	var pauses atomic.Bool
+	resume := make(chan struct{})
+	nodes := NewClusterOf(t, New, 2, 2, func(c *Config) {
+		c.DisableLeaderLocality = true
+		c.CrashPoints = func(crashpoint.Point) {
+			if pauses.Swap(false) {
+				<-resume
+			}
+		}
+	})
+	Fill(t, nodes[0].Client, 1, 1)
+	n := LeaderOf(t, nodes)
+	synctest.Wait()
+	pauses.Store(true)
+	sent := make(chan error)
+	go func() {
+		_, err := sendCommand(TestContext(t), n, kind, k, false)
+		sent <- err
+	}()
+	synctest.Wait()
+	transferLeadership(t, nodes, 1)
+	for LeaderOf(t, nodes) != n {
+		transferLeadership(t, nodes, 1)
+	}
+	owner := n.Client.NewTransaction()
+	defer n.Client.Unlock(owner)
+	MustLock(t, n.Client, owner, 1, 1000)
+
+	close(resume)
+	if err := <-sent; !errors.As(err, new(*transport.NotLeader)) {
+		t.Fatalf("the command returned %v while a session held the lock, want a NotLeader error", err)
+	}
+	if got := ValueOf(t, n.Client, 1, 1000); got != 0 {
+		t.Errorf("the locked row has the value %d, want 0", got)
+	}
+}
+
+// steppedDown is a Raft group whose leader has stepped down, but has not yet published its new role.
+type steppedDown struct{ raftGroupHandle }
+
+func (steppedDown) IsLeader() bool { return false }
+
+// Raft fails the entries in flight before the role changes. That releases their locks, although the next leader may still
+// apply the entries. No session may use such a lock.
+func TestNoLockIsUsableAfterStepDown(t *testing.T) { bubble.Test(t, testNoLockIsUsableAfterStepDown) }
+
+func testNoLockIsUsableAfterStepDown(t *testing.T) {
+	n := NewClusterOf(t, New, 1, 1, nil)[0]
+	Fill(t, n.Client, 1, 1)
+	leader := Must(n.Service.replica(1))
+	r := &replica{id: 1, group: steppedDown{leader.group}, locks: leader.locks}
+	owner := n.Client.NewTransaction()
+	defer n.Client.Unlock(owner)
+	if answer, err := r.acquireSessionLocks(TestContext(t), LockOf(owner, 1000)); !errors.As(err, new(*transport.NotLeader)) {
+		t.Errorf("the request returned %+v and %v, want a NotLeader error", answer, err)
+	}
 }

@@ -76,7 +76,7 @@ func (s *Service) ExecuteSingleEntry(ctx context.Context, from object.NodeID, as
 			addressed[len(addressed)-len(commands)+i].Command = commands[i].Encoded
 		}
 	}
-	result, err := evaluateAndPropose(ctx, replicas, commands, addressed, resent, why != 0)
+	result, err := evaluateAndPropose(ctx, pass.Term(), replicas, commands, addressed, resent, why != 0)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return rpc.SingleEntryRejection(assign, commands, 0, command.Cancelled), nil
 	}
@@ -101,7 +101,7 @@ func (s *Service) ExecuteSingleEntry(ctx context.Context, from object.NodeID, as
 // evaluateAndPropose evaluates the commands of unbounded cost, then proposes all commands in one log entry. The
 // caller sets late if it has to reject the commands but an earlier attempt may be in the log. evaluateAndPropose
 // then executes nothing, and only fetches the outcome of that attempt (see OutcomeProbes).
-func evaluateAndPropose(ctx context.Context, replicas []*replica, commands []rpc.Command, addressed []replication.AddressedCommand, resent, late bool) (any, error) {
+func evaluateAndPropose(ctx context.Context, lockTerm uint64, replicas []*replica, commands []rpc.Command, addressed []replication.AddressedCommand, resent, late bool) (any, error) {
 	bounded := !late
 	for i, r := range replicas {
 		bounded = bounded && !r.needsEvaluation(commands[i].Body, len(commands))
@@ -117,13 +117,13 @@ func evaluateAndPropose(ctx context.Context, replicas []*replica, commands []rpc
 	case first > 0: // evaluation needs the locations, which the oracle has not assigned yet
 		return nil, replication.ErrTooLarge
 	default:
-		return executeEvaluated(ctx, replicas, commands)
+		return executeEvaluated(ctx, lockTerm, replicas, commands)
 	}
 	cost := costOf(replicas, commands)
 	if b, ok := commands[0].Body.(*command.Prepare); ok && cost > state.EntryCost && !resent && len(b.Participants) == len(commands) {
 		return nil, replication.ErrTooLarge
 	}
-	e, err := replicas[0].admission.proposeSingleEntry(ctx, replicas[0].group, commands, addressed, cost)
+	e, err := replicas[0].admission.proposeSingleEntry(ctx, replicas[0].group, lockTerm, commands, addressed, cost)
 	if err != nil {
 		return nil, err
 	}

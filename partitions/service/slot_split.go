@@ -19,7 +19,7 @@ func (r *replica) copySlots(ctx context.Context, encoded []byte, b *command.Spli
 		return rpc.RejectedOutcome(b, &command.Rejection{Reason: command.Superseded}), nil
 	}
 	addressed := []replication.AddressedCommand{{To: r.id.Machine(), Command: encoded}, {To: b.To.Machine(), Command: encoded}}
-	e, err := r.admission.proposeSingleEntry(ctx, r.group, []rpc.Command{{Partition: r.id, Encoded: encoded, Body: b}}, addressed, r.machine.Cost(b))
+	e, err := r.admission.proposeSingleEntry(ctx, r.group, anyTerm, []rpc.Command{{Partition: r.id, Encoded: encoded, Body: b}}, addressed, r.machine.Cost(b))
 	if err != nil {
 		return nil, err
 	}

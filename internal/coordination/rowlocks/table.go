@@ -460,7 +460,7 @@ func (r *Request) Ready() <-chan struct{} { return r.ready }
 // IssuedGrant returns the lock grant that the transaction had when the request was granted.
 func (r *Request) IssuedGrant() command.LockGrant { return r.issuedGrant }
 
-// Term returns the term in which the table received the request.
+// Term returns the term in which the table received the request, or 0 if it has not received it.
 func (r *Request) Term() uint64 { return r.term }
 
 // Granted reports whether r was granted and has not been lost in a change of term.
