@@ -50,6 +50,25 @@ func TestUnlockIsSentAtMostOnce(t *testing.T) {
 	}
 }
 
+// An attempt without a response may overtake later requests, even if the next attempt has succeeded.
+func TestUnlockObjectsReportsAttemptInFlight(t *testing.T) {
+	for first, want := range map[error]bool{nil: false, transport.ErrUnreachable: false, transport.ErrInterrupted: true} {
+		synctest.Test(t, func(t *testing.T) {
+			next := first
+			c := Must(partitions.NewClient(client.Config{Incarnation: 1, Replicas: func(object.PartitionID) []object.NodeID { return []object.NodeID{"leader"} }},
+				DroppingNetwork{Network: AnsweringNetwork{}, Method: rpc.MethodUnlock, Around: func(func() ([]byte, error)) ([]byte, error) {
+					err := next
+					next = nil
+					return nil, err
+				}}, nil))
+			defer c.Close()
+			if got := c.UnlockObjects(1, c.NewTransaction(), []object.ID{IDOf(1)}); got != want {
+				t.Errorf("after a first attempt with the error %v, inFlight is %t, want %t", first, got, want)
+			}
+		})
+	}
+}
+
 // A scan of many partitions closes more cursors at once than there are senders.
 func TestBurstOfClosedCursors(t *testing.T) { bubble.Test(t, testBurstOfClosedCursors) }
 

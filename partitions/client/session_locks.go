@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"maps"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -9,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/rpc"
 )
 
@@ -71,14 +73,22 @@ func (c *Client) ReleaseLocks(owner object.TransactionID) {
 
 // UnlockObjects releases the locks on the given objects while the transaction continues, or all locks if ids is
 // nil. It waits up to CleanupAttemptTimeout for the leader's response.
-func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
+//
+// inFlight means that an attempt got no response, even if a later one did. That attempt may still reach the leader at any time,
+// so the transaction cannot rely on these locks if it takes them again.
+func (c *Client) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) (inFlight bool) {
 	if c.delegations.isBorrowed(owner) {
 		_ = c.local.Unlock(c.Tasks.Context(), p, owner, ids) // a new leader keeps the locks until the transaction ends; see checkBorrowedLock
-		return
+		return false
 	}
 	ctx, cancel := context.WithTimeout(c.Tasks.Context(), CleanupAttemptTimeout)
 	defer cancel()
-	_, _ = AskLeader(ctx, c, p, func(s rpc.Service) (struct{}, error) { return struct{}{}, s.Unlock(ctx, p, owner, ids) })
+	_, _ = AskLeader(ctx, c, p, func(s rpc.Service) (struct{}, error) {
+		err := s.Unlock(ctx, p, owner, ids)
+		inFlight = inFlight || errors.Is(err, transport.ErrInterrupted)
+		return struct{}{}, err
+	})
+	return inFlight
 }
 
 // TrackLocks records that owner may hold locks in partition p.

@@ -1,6 +1,7 @@
 package execute_test
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -24,10 +25,10 @@ type slowUnlock struct {
 	let   chan struct{}
 }
 
-func (s *slowUnlock) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) {
+func (s *slowUnlock) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) bool {
 	s.begun()
 	<-s.let
-	s.Partitions.UnlockObjects(p, owner, ids)
+	return s.Partitions.UnlockObjects(p, owner, ids)
 }
 
 // TestCancelReleasesLocksInBackground checks that a canceled statement returns without waiting for its locks to
@@ -56,6 +57,64 @@ func testCancelReleasesLocksInBackground(t *testing.T) {
 	close(slow.let)
 	if err := run(t.Context(), "SELECT a FROM t WHERE id = 1 FOR UPDATE"); err != nil || f.w.Locks() != 1 {
 		t.Errorf("%d locks, %v", f.w.Locks(), err)
+	}
+}
+
+// lateUnlock delays each UnlockObjects until deliver is called, like a request that has timed out.
+type lateUnlock struct {
+	txn.Partitions
+	requests []func()
+}
+
+func (l *lateUnlock) UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) bool {
+	l.requests = append(l.requests, func() { l.Partitions.UnlockObjects(p, owner, ids) })
+	return true
+}
+
+func (l *lateUnlock) deliver() {
+	for _, request := range l.requests {
+		request()
+	}
+}
+
+// A release that arrives late removes a lock that the transaction has taken again. Its other locks keep its grant valid, so the
+// leader would accept the commit.
+func TestLateReleaseFailsTransactionThatLocksAgain(t *testing.T) {
+	const lockFirst = "SELECT a FROM t WHERE id = 1 FOR UPDATE"
+	for _, test := range []struct {
+		name, released, next string
+		fails                bool
+	}{
+		{"same row", lockFirst, lockFirst, true},
+		{"other row", lockFirst, "SELECT a FROM t WHERE id = 2 FOR UPDATE", false},
+		{"write", lockFirst, "UPDATE t SET a = 0 WHERE id = 1", true},
+		{"table", "LOCK TABLE d IN EXCLUSIVE MODE", "LOCK TABLE d IN SHARE MODE", true},
+	} {
+		bubble.Run(t, test.name, func(t *testing.T) {
+			late := new(lateUnlock)
+			f := newFixture(t, func(_ *execute.Config, d *execute.Dependencies) { late.Partitions, d.Partitions = d.Partitions, late })
+			tx := f.x.Begin(txn.Options{})
+			defer tx.Rollback()
+			run := func(sql string) error {
+				e, err := f.startIn(t.Context(), sql, tx)
+				if err == nil {
+					defer e.Close()
+					_, _, err = e.Next(t.Context())
+				}
+				return err
+			}
+			if err := cmp.Or(run("SELECT a FROM t WHERE id > 150 FOR UPDATE"), tx.Savepoint("s"), run(test.released), tx.RollbackTo("s")); err != nil {
+				t.Fatal(err)
+			}
+			err := run(test.next)
+			late.deliver()
+			if err == nil {
+				err = tx.Commit(t.Context())
+			}
+			if test.fails && code(err) != pgerror.SerializationFailure || !test.fails && err != nil {
+				t.Errorf("the transaction ended with %v, want a serialization failure: %t", err, test.fails)
+			}
+		})
 	}
 }
 

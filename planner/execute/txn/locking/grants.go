@@ -27,6 +27,11 @@ func (l *Rows) recordGrant(p object.PartitionID, grant command.LockGrant) error 
 	if planted.Is(planted.LostWriteLock) && !l.clientRelies {
 		return nil
 	}
+	return l.lose()
+}
+
+// lose records that the transaction cannot rely on its locks, and fails it.
+func (l *Rows) lose() error {
 	l.lost = true
 	return l.FailAsLost()
 }
@@ -64,6 +69,11 @@ func (l *Rows) BeginCommit() (object.TransactionID, error) {
 	}
 	// A release that is still in flight could otherwise remove a lock that the commit has taken again.
 	l.awaitUnlocked()
+	for id := range l.unconfirmed {
+		if _, writes := l.state.Set.OwnWrite(id); writes {
+			return l.owner, l.lose()
+		}
+	}
 	return l.owner, nil
 }
 
@@ -108,8 +118,7 @@ func (l *Rows) Verify(ctx context.Context) error {
 	if held, err := l.stillHeld(ctx); err != nil || held {
 		return err
 	}
-	l.lost = true
-	return l.FailAsLost()
+	return l.lose()
 }
 
 // stillHeld asks the leaders whether the transaction has all its locks. If so, it completes l.grants (see rowlocks.Verify).

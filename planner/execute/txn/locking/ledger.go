@@ -32,6 +32,9 @@ type ledger struct {
 	writtenByRange map[object.TableID]bool
 	// grants identifies the transaction's locks in each partition.
 	grants map[object.PartitionID]command.LockGrant
+	// unconfirmed holds the locks whose release got no response, and may still reach a leader. Such a release would not change
+	// the grant, so the transaction must fail if it needs one of these locks again.
+	unconfirmed map[object.ID]bool
 }
 
 type heldLock struct {
@@ -119,6 +122,23 @@ func (l *ledger) forget(id object.ID) {
 	delete(l.objects, id)
 	delete(l.alsoIn, id)
 	delete(l.kept, id)
+}
+
+func (l *ledger) noteUnconfirmed(ids []object.ID) {
+	if l.unconfirmed == nil && len(ids) > 0 {
+		l.unconfirmed = make(map[object.ID]bool)
+	}
+	for _, id := range ids {
+		l.unconfirmed[id] = true
+	}
+}
+
+// isUnconfirmedRange reports whether an unconfirmed release of a table lock may remove a lock on s. The mode does not matter,
+// because a leader does not record a range that the transaction seems to hold in a stronger mode.
+func (l *ledger) isUnconfirmedRange(s command.Span) bool {
+	table := s.Start.Table()
+	return len(l.unconfirmed) > 0 && s == command.TableSpan(table) &&
+		(l.unconfirmed[command.TableRangeID(table, command.BlockWrites)] || l.unconfirmed[command.TableRangeID(table, command.ForUpdate)])
 }
 
 // has reports whether an object is locked in the given mode or a stronger one.

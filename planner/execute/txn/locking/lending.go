@@ -20,7 +20,8 @@ import (
 func (tl *Tables) CanLend() bool {
 	l := tl.rows
 	hasRanges := len(l.ranges)+len(tl.ranges) > 0 || l.escalation != (escalationState{})
-	return len(l.order) <= delegation.MaxLentLocks && l.keptFromLastAttempt == 0 && !hasRanges
+	releasing := l.unlocking != nil || len(l.unconfirmed) > 0
+	return len(l.order) <= delegation.MaxLentLocks && l.keptFromLastAttempt == 0 && !hasRanges && !releasing
 }
 
 // Export adds the row locks and their grants to state.

@@ -56,9 +56,9 @@ type Partitions interface {
 	SetReclaimer(owner object.TransactionID, r rowlocks.Reclaimer)
 	// Lock locks objects or key ranges for a transaction. It waits for them until ctx ends.
 	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
-	// UnlockObjects releases some locks of a running transaction. It waits until they are released, or at least
-	// until the release cannot affect locks that the transaction takes afterwards.
-	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID)
+	// UnlockObjects releases some locks of a running transaction. It waits for a limited time. inFlight means
+	// that the release may still happen later, and would then remove these locks even if they were taken again.
+	UnlockObjects(p object.PartitionID, owner object.TransactionID, ids []object.ID) (inFlight bool)
 	// Unlock releases all locks of a transaction. It does not wait.
 	Unlock(owner object.TransactionID)
 	// AwaitInstallations waits while one of the partitions is applying a large commit to one of the tables, or until ctx ends.

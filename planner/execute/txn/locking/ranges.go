@@ -45,6 +45,9 @@ func (l *Rows) lockRangesIn(ctx context.Context, p object.PartitionID, spans []c
 		return err
 	}
 	l.noteSpans(spans, mode, p)
+	if slices.ContainsFunc(spans, l.isUnconfirmedRange) {
+		return l.lose()
+	}
 	return l.recordGrant(p, answer.Grant)
 }
 

@@ -44,9 +44,9 @@ type Rows struct {
 	failedByLoss bool               // see WereLost
 	lockedLayout object.PartitionID // see LockedLayout
 	checkedIn    object.PartitionID // the partition whose copy the latest foreign key check has locked, or 0
-	// unlocking is closed when a background unlock, left behind by a canceled statement, has finished. It is nil if
-	// there is none.
-	unlocking chan struct{}
+	// unlocking delivers the unconfirmed releases of a background unlock, left behind by a canceled statement, when that
+	// has finished. It is nil if there is none.
+	unlocking chan []object.ID
 }
 
 // NewRows returns the row locks of a new transaction. They must not be copied after their first use. losesDeadlocks makes the
@@ -129,23 +129,27 @@ func (l *Rows) unlockIn(ctx context.Context, byPartition map[object.PartitionID]
 		count += len(ids)
 		l.dropGrant(p)
 	}
-	unlock := func() {
+	unlock := func() (unconfirmed []object.ID) {
 		for p, ids := range byPartition {
-			l.mgr.deps.Partitions.UnlockObjects(p, owner, ids)
+			if inFlight := l.mgr.deps.Partitions.UnlockObjects(p, owner, ids); inFlight {
+				unconfirmed = append(unconfirmed, ids...)
+			}
 		}
+		return unconfirmed
 	}
 	if count <= routing.MaxLockTargets() || l.state.Borrowed { // no release may outlive a delegated statement
-		unlock()
+		l.noteUnconfirmed(unlock())
 		return nil
 	}
-	done := make(chan struct{})
+	done := make(chan []object.ID, 1)
 	go func() {
 		defer close(done)
 		defer l.mgr.router.RecoverPanic(new(error))
-		unlock()
+		done <- unlock()
 	}()
 	select {
-	case <-done:
+	case unconfirmed := <-done:
+		l.noteUnconfirmed(unconfirmed)
 		return nil
 	case <-ctx.Done():
 		l.unlocking = done
@@ -161,7 +165,7 @@ func (l *Rows) Request(mode command.RowLockMode, wait command.LockWaitPolicy) *c
 // awaitUnlocked waits for any background unlock to finish, so that the same locks can be requested again.
 func (l *Rows) awaitUnlocked() {
 	if l.unlocking != nil {
-		<-l.unlocking
+		l.noteUnconfirmed(<-l.unlocking)
 		l.unlocking = nil
 	}
 }
@@ -187,11 +191,16 @@ func (l *Rows) Record(batch routing.Batch, items []routing.Item, mode command.Ro
 	if grant == (command.LockGrant{}) {
 		return nil
 	}
+	unprotected := false
 	for _, i := range batch.Items {
+		unprotected = unprotected || l.unconfirmed[items[i].ID]
 		if id := items[i].ID; l.state.Serializable && !l.has(id, command.ForShare) {
 			l.state.Set.MarkLocked(id)
 		}
 		l.note(items[i].ID, mode, batch.Partition)
+	}
+	if unprotected {
+		return l.lose()
 	}
 	// The grant comes after its locks. Otherwise Reclaim could run in between, and renew the grant without listing them.
 	return l.recordGrant(batch.Partition, grant)
