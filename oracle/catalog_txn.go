@@ -225,7 +225,7 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 		}
 		want, changed := d.requiredClaims(now, next)
 		short := to.OID > d.end.OID || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
-		if short || len(want.Tables)+len(want.Names) > 0 {
+		if short || len(want.Tables)+len(want.Names) > 0 || d.predatesPlacementGroups(next, changed) {
 			want.OIDs = uint32(to.OID-s.from.OID) + spareOIDs
 			want.Versions = to.Clock - s.from.Clock + uint64(d.changes+len(changed)) + spareVersions
 			if err := d.claim(ctx, want); err != nil {
@@ -241,6 +241,19 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 			return nil, err
 		}
 	}
+}
+
+// predatesPlacementGroups reports whether a step would add a table to placement groups that are not static, with an older version
+// than their descriptor. The transaction must then reserve newer versions. Nodes rely on a table being newer than the locations
+// that they cached while its placement groups were static (see routing.Tracker.MayLackEntry).
+func (d *CatalogTxn) predatesPlacementGroups(next *catalog.Snapshot, changed map[object.TableID]object.SchemaVersion) bool {
+	for id, version := range changed {
+		groups := d.published.Groups[next.Tables.Get(id).Placement.Group.ID]
+		if groups != nil && !groups.Placement.Static && version < groups.Version && d.published.Tables.Get(id) == nil {
+			return true
+		}
+	}
+	return false
 }
 
 // A claim requests this many extra OIDs and versions for later steps.

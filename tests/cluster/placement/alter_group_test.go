@@ -217,3 +217,44 @@ func testInsertIntoGroupThatWasStatic(t *testing.T, insert string) {
 		t.Errorf("the deletes have left %d purchases without a customer and %d notes (%v), want none", orphans, notes, err)
 	}
 }
+
+// A transaction takes the versions of its descriptors from a range that it has reserved earlier. A table that joins placement
+// groups must still be newer than the locations that nodes cached while the groups were static.
+func TestOldTransactionJoinsGroupThatWasStatic(t *testing.T) {
+	const grouped = "'placement.group' = 'id', 'placement.group_name' = 'notes'"
+	const options = "(placement = 'least_loaded', " + grouped + ")"
+	for name, steps := range map[string]struct{ before, join string }{
+		"create": {"CREATE TABLE tag (); DROP TABLE tag", "CREATE TABLE tag (id int PRIMARY KEY) WITH " + options},
+		"alter":  {"CREATE TABLE tag (id int PRIMARY KEY)", "ALTER TABLE tag SET " + options},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 1, harness.Hash, "--partitions", "4", "--raft-groups", "1")
+				conn, old := harness.Connect(t, c.Nodes[0]), harness.Connect(t, c.Nodes[0])
+				harness.MustExec(t, conn, "CREATE TABLE note (id int PRIMARY KEY) WITH ("+grouped+")")
+				harness.MustExec(t, old, "BEGIN; "+steps.before)
+				for _, sql := range []string{
+					"INSERT INTO note VALUES (1)",
+					"MOVE GROUP notes WHERE id = 1 TO PARTITION 1",
+					"MOVE GROUP notes WHERE id = 1 TO PARTITION 2",
+					"MOVE GROUP notes TO POLICY UNPIN",
+					"DELETE FROM note",
+					"ALTER PLACEMENT GROUP notes SET (placement = 'least_loaded')",
+				} {
+					harness.MustExec(t, conn, sql)
+					c.Settle()
+				}
+				harness.MustExec(t, old, steps.join+"; COMMIT")
+				harness.MustExec(t, conn, "INSERT INTO tag VALUES (1)")
+
+				c.Nodes[0].Kill() // empties the cache
+				c.Start()
+				conn = harness.Connect(t, c.Nodes[0])
+				var found int
+				if err := conn.QueryRow(t.Context(), "SELECT count(*) FROM tag WHERE id = 1").Scan(&found); err != nil || found != 1 {
+					t.Errorf("a lookup by key found %d rows (%v), want 1", found, err)
+				}
+			})
+		})
+	}
+}
