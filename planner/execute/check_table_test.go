@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -67,6 +68,41 @@ func testCheckTable(t *testing.T) {
 		`index "p_email_key" has an entry without its row: Key (email)=(a11)`,
 		`index "p_email_key" has an entry without its row: Key (email)=(a8)`)
 	check(t, child, `row (id)=(11) breaks foreign key "c_p_fkey": there is no such row in table "p"`)
+}
+
+func TestCheckTableFindsUnreachableRows(t *testing.T) {
+	bubble.Test(t, testCheckTableFindsUnreachableRows)
+}
+
+func testCheckTableFindsUnreachableRows(t *testing.T) {
+	f := newFixture(t)
+	f.run("CREATE TABLE lost (id int PRIMARY KEY) WITH (placement = 'chosen')")
+	f.run("INSERT INTO lost SELECT generate_series(3, 700)")
+	d := f.w.Catalog().TablesByName.Get(catalog.QualifiedName{Schema: catalog.PublicSchema, Name: "lost"})
+	var targets []command.Target
+	for n := range int64(2) {
+		row := []datum.Datum{datum.NewInt(n + 1)}
+		id, err := plan.IDOf(d, row)
+		if err != nil {
+			t.Fatal(err)
+		}
+		targets = append(targets, command.Target{ID: id, Version: object.LocationVersion(d.Version), Row: datum.AppendRow(nil, row)})
+	}
+	// Both rows are in partition 1. The first has no directory entry, and that of the second names partition 2.
+	if _, err := f.w.Assign(t.Context(), []catalog.LocationAssignment{{ID: targets[1].ID, Partition: 2}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.w.Execute(t.Context(), 1, &command.InstallTable{Table: d}); err != nil {
+		t.Fatal(err)
+	}
+	w := &command.Write{Kind: command.Create, Table: d.ID, Schema: d.Version, Targets: targets, PushdownExpr: command.EncodePushdownExpr(&command.PushdownExpr{})}
+	if r, err := f.w.Write(t.Context(), 1, w); err != nil || r.Affected != 2 {
+		t.Fatal(r, err)
+	}
+	want := []string{"row (id)=(1) has no directory entry for partition 1", "row (id)=(2) has no directory entry for partition 1"}
+	if got, err := f.x.CheckTable(t.Context(), d.OID, &f.s); err != nil || !slices.Equal(got, want) {
+		t.Errorf("CheckTable returned %q, %v, want %q", got, err, want)
+	}
 }
 
 func TestCheckTableFindsMisplacedFollower(t *testing.T) {

@@ -102,7 +102,7 @@ func (x *Executor) ResetSamples(ctx context.Context) error {
 // Statistics returns this node's copy of the table statistics.
 func (x *Executor) Statistics() *statistics.Cache { return x.statistics }
 
-// CheckTable verifies that a table is consistent with its indexes and with the tables that its foreign keys
+// CheckTable verifies that a table is consistent with the directory, its indexes and the tables that its foreign keys
 // reference, a reference table with its copies, and a following table's placement groups with those of its parents. It reads
 // them from one snapshot and compares in both directions. It returns one line per inconsistency, up to a limit. For
 // an index that is still being built, only the existing entries are checked.

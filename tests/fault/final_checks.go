@@ -210,7 +210,7 @@ func (r *testRun) checkDuplicateRows() {
 	}
 }
 
-// checkTables runs ssmr.check_table, which verifies each table against its indexes and foreign keys.
+// checkTables runs ssmr.check_table, which verifies each table against the directory, its indexes and its foreign keys.
 func (r *testRun) checkTables() {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()

@@ -87,6 +87,9 @@ func (c *tableCheck) run(ctx context.Context) error {
 	if err := c.rows(ctx, c.table, slices.Sorted(maps.Keys(used)), c.compareRows); err != nil {
 		return err
 	}
+	if err := c.compareDirectory(ctx); err != nil {
+		return err
+	}
 	for _, n := range c.global {
 		columns := make([]int, len(n.EntryTable.Columns))
 		for i := range columns {
@@ -289,6 +292,23 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalindex.Index, l
 	return nil
 }
 
+// compareDirectory checks that a lookup by key finds each row.
+func (c *tableCheck) compareDirectory(ctx context.Context) error {
+	parts, _, err := c.sc.Snapshot.PartitionsOf(c.table)
+	if err != nil {
+		return err
+	}
+	for _, p := range parts {
+		err := c.sc.CheckDirectory(ctx, c.table, p, func(id object.ID) error {
+			return c.addProblem("row %s has no directory entry for partition %d", c.keyOf(c.table, id), p)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // compareLocal asks each partition to compare its local indexes of t with its rows. t is the checked table or its copy
 // table.
 func (c *tableCheck) compareLocal(ctx context.Context, t *catalog.Table) error {
@@ -314,8 +334,8 @@ func (c *tableCheck) compareLocal(ctx context.Context, t *catalog.Table) error {
 	return nil
 }
 
-// Run compares table t with its indexes, its parents and its copies. It reads the statement's snapshot, which must include
-// all partitions. It returns one line per inconsistency, up to maxProblems.
+// Run compares table t with the directory, its indexes, its parents and its copies. It reads the statement's snapshot, which
+// must include all partitions. It returns one line per inconsistency, up to maxProblems.
 func Run(ctx context.Context, sc *scans.Scanner, t *catalog.Table) ([]string, error) {
 	sc.ReadOriginals()
 	c := &tableCheck{sc: sc, table: t}

@@ -1,2 +1,2 @@
-// Package checktable implements ssmr.check_table. It compares a table with its indexes, its parent tables and its copies.
+// Package checktable implements ssmr.check_table. It compares a table with the directory, its indexes, its parent tables and its copies.
 package checktable
