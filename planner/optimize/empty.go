@@ -16,15 +16,16 @@ const maxComparedTerms = 16
 
 // contradictory reports whether one of the terms restricts a column to a value, or to NULL, that fails another term.
 func (p *Planner) contradictory(terms []expr.Expr) bool {
+	return len(terms) > 1 && rejectsNullTest(terms, terms) || p.rejectsFixedValue(terms)
+}
+
+// rejectsFixedValue reports whether one of the terms restricts a column to a value that fails another term.
+func (p *Planner) rejectsFixedValue(terms []expr.Expr) bool {
 	if len(terms) < 2 || len(terms) > maxComparedTerms {
 		return false
 	}
-	if rejectsNullTest(terms, terms) {
-		return true
-	}
 	for _, term := range terms {
-		column := constantColumn(term)
-		c, _ := asComparison(term)
+		column, c := constantComparison(term)
 		if column == nil || c.op == isNull {
 			continue
 		}
@@ -46,8 +47,8 @@ func rejectsNullTest(conds, terms []expr.Expr) bool {
 		return false
 	}
 	for _, term := range terms {
-		column := constantColumn(term)
-		if c, _ := asComparison(term); column == nil || c.op != isNull {
+		column, c := constantComparison(term)
+		if column == nil || c.op != isNull {
 			continue
 		}
 		for _, cond := range conds {

@@ -49,9 +49,11 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		rest := slices.DeleteFunc(slices.Clone(left), func(x expr.Expr) bool { return x == nil })
 		a.Lookup = p.findLookup(&plan.Access{Table: t, All: true}, rest)
 	}
-	readsAllRows := a.Lookup == nil || readsWholeIndex(a.Lookup)
-	if a.All && a.Entries == nil && (rejectsNullTest(terms, terms) || readsAllRows && p.contradictory(terms)) {
-		return p.ChooseAccess(to, t, secure, expr.NewBool(false))
+	if a.All && a.Entries == nil {
+		readsAllRows := a.Lookup == nil || readsWholeIndex(a.Lookup)
+		if rejectsNullTest(terms, terms) || readsAllRows && p.rejectsFixedValue(terms) {
+			return p.ChooseAccess(to, t, secure, expr.NewBool(false))
+		}
 	}
 	addOneTimeFilters(a, all)
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))

@@ -150,14 +150,20 @@ func constantColumns(a *plan.Access) (columns []int) {
 
 // constantColumn returns the column that a condition restricts to one value, or nil.
 func constantColumn(cond expr.Expr) *expr.Column {
+	column, _ := constantComparison(cond)
+	return column
+}
+
+// constantComparison is like constantColumn, and also returns the condition as a comparison if the column is not nil.
+func constantComparison(cond expr.Expr) (*expr.Column, comparison) {
 	c, ok := asComparison(cond)
 	if !ok || c.volatile || c.op != isNull && (c.op != "=" || c.value() == nil) {
-		return nil
+		return nil, c
 	}
 	if column := underlyingColumn(c.operand); column != nil && plan.Comparable(column.Typ, c.valueType()) {
-		return column
+		return column, c
 	}
-	return nil
+	return nil, c
 }
 
 func (o *ordering) newValue() int {
