@@ -137,7 +137,7 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 			continue
 		}
 		if l, ok := tr.router.directory.Lookup(it.ID); ok && l.Partition != 0 {
-			if uint64(l.Version) <= uint64(tr.Table.Version) && !tr.Table.Grouped() { // for placement groups, see MayLackEntry
+			if !tr.Table.Grouped() && tr.predatesDescriptor(l.Version) { // for placement groups, see MayLackEntry
 				old = append(old, i)
 				continue
 			}
@@ -160,14 +160,20 @@ func (tr *Tracker) LocateExisting(ctx context.Context) (missing int, err error) 
 // was created there, so a create must set command.Target.MaybeStale. The partition still accepts it if it owns the object's
 // placement group.
 func (tr *Tracker) MayLackEntry(i int) bool {
-	it, t := &tr.Items[i], tr.Table
-	if t.Placement.Static || it.From != plan.FromCache || it.OwnWrite {
+	it := &tr.Items[i]
+	if tr.Table.Placement.Static || it.From != plan.FromCache || it.OwnWrite {
 		return false
 	}
+	return tr.predatesDescriptor(it.Version)
+}
+
+// predatesDescriptor reports whether a location with the given version is older than the table's descriptor.
+func (tr *Tracker) predatesDescriptor(v object.LocationVersion) bool {
+	t := tr.Table
 	if t.IndexEntries { // its version is not from the oracle's clock
 		t = cmp.Or(tr.Catalog.RowTable(t.ID), t)
 	}
-	return uint64(it.Version) <= uint64(t.Version)
+	return uint64(v) <= uint64(t.Version)
 }
 
 // confirmOld asks the oracle about the items at the given indexes, whose cached location is older than the table's
