@@ -85,7 +85,7 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, term uint
 const anyTerm = 0
 
 // checkTerm fails unless this node leads in the term in which a command got its row locks. It must follow all waits of the
-// command. The node may have lost and regained its leadership meanwhile, and a new term discards the locks of commands.
+// command. A new term discards the locks of commands, even if this node leads again.
 func checkTerm(g raftGroupHandle, term uint64) error {
 	if term == anyTerm {
 		return nil

@@ -155,7 +155,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if with := r.withDependentLocks(body); with != nil {
 		encoded, body = command.WithBody(encoded, with), with
 	}
-	var probed command.Body // the command that a probe has replaced
+	proposed := body // the command that encoded holds
 	if why != 0 || r.needsEvaluation(body, 1) {
 		sent := []rpc.Command{{Partition: r.id, Encoded: encoded, Body: body}}
 		if !resent {
@@ -168,20 +168,18 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 		}
 		// An earlier attempt may have been applied, and a new evaluation would see its writes. Only ask for its outcome.
 		probe := rpc.OutcomeProbes(sent)[0]
-		probed = body
-		encoded, body = probe.Encoded, probe.Body
+		encoded, proposed = probe.Encoded, probe.Body
+	} else if less := r.machine.LimitCost(body); less != nil {
+		encoded, body, proposed = command.WithBody(encoded, less), less, less
 	}
-	if less := r.machine.LimitCost(body); less != nil {
-		encoded, body = command.WithBody(encoded, less), less
-	}
-	cost := r.machine.Cost(body)
-	if table := backlogTable(body, cost); table != 0 && !resent {
+	cost := r.machine.Cost(proposed)
+	if table := backlogTable(proposed, cost); table != 0 && !resent {
 		if err := r.backlog.add(ctx, table, cost); err != nil {
 			return nil, err
 		}
 		defer r.backlog.remove(table, cost)
 	}
-	e, err := r.admission.propose(ctx, r.group, pass.Term(), r.id, encoded, body, cost)
+	e, err := r.admission.propose(ctx, r.group, pass.Term(), r.id, encoded, proposed, cost)
 	if errors.Is(err, replication.ErrTooLarge) {
 		return errorOutcome(body, pgerror.New(pgerror.ProgramLimitExceeded,
 			"command of %d bytes does not fit in a log entry", len(encoded))), nil
@@ -200,9 +198,7 @@ func (r *replica) execute(ctx context.Context, from object.NodeID, encoded []byt
 	if err != nil {
 		return nil, err
 	}
-	if probed != nil { // a probe looks like a complete transaction, although the outcome may be that of one staged part
-		body = probed
-	}
+	// The outcome belongs to body. A probe looks like a complete transaction, even if body is only one staged part.
 	committed = rpc.Commits(body, outcome)
 	r.recordExecuted(body, outcome)
 	return r.checkStagedBatch(body, outcome), nil
