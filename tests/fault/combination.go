@@ -145,15 +145,13 @@ func (cfg *config) drawHooks(c *choices) {
 			cfg.combination.injected += fmt.Sprintln(name, rate)
 		}
 	}
-	var limits []string
 	share := pick(c.stream("limits"), 0.05, 0.5)
 	for _, name := range inject.Limits() {
 		if c.enabled("limit:"+string(name), share) {
-			limits = append(limits, string(name))
+			cfg.combination.limits = append(cfg.combination.limits, string(name))
 		}
 	}
-	cfg.combination.limits = limits
-	cfg.env = append(cfg.env, "FAULT_LIMITS="+strings.Join(limits, ","))
+	cfg.env = append(cfg.env, "FAULT_LIMITS="+strings.Join(cfg.combination.limits, ","))
 }
 
 // drawSequence chooses a few kinds of operation, failure and crash, and returns a sequence of them. The cluster has
