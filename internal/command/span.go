@@ -18,6 +18,9 @@ type Span struct {
 	End   object.ID `json:"end"`
 }
 
+// ObjectSpan returns the span that covers only the object with the given ID.
+func ObjectSpan(id object.ID) Span { return Span{Start: id, End: id + "\x00"} }
+
 // TableSpan returns the span that covers all possible objects of a table.
 func TableSpan(t object.TableID) Span {
 	start := object.NewID(t, nil)

@@ -283,7 +283,7 @@ func (v *leaderEvaluation) reevaluate(ctx context.Context, ids []object.ID) (*co
 	v.remaining = make([]command.Span, 0, len(ids))
 	for _, id := range ids {
 		if len(left) == 0 || id < left[0].Start {
-			v.remaining = append(v.remaining, command.Span{Start: id, End: id + "\x00"})
+			v.remaining = append(v.remaining, command.ObjectSpan(id))
 		}
 	}
 	for len(v.remaining) > 0 {

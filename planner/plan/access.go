@@ -209,7 +209,7 @@ func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
 // asSpans returns the ranges, plus a one-object range for each id.
 func (o ResolvedKeys) asSpans() []command.Span {
 	for _, id := range o.IDs {
-		o.Spans = append(o.Spans, command.Span{Start: id, End: id + "\x00"})
+		o.Spans = append(o.Spans, command.ObjectSpan(id))
 	}
 	return o.Spans
 }

@@ -47,7 +47,7 @@ func (t *Table) skip(r *Request, counts func(*lockOwner) bool) {
 	var taken []command.Span
 	for _, id := range t.lockedIn(r.Spans) {
 		if held(id) {
-			taken = append(taken, command.Span{Start: id, End: id + "\x00"})
+			taken = append(taken, command.ObjectSpan(id))
 		}
 	}
 	for _, id := range r.tables() {

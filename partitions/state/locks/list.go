@@ -33,7 +33,7 @@ func (l *Table) List(limit int) []Info {
 		return len(list) < limit
 	}
 	l.objects.ascend("", func(id object.ID, lock *objectLock) bool {
-		span := command.Span{Start: id, End: id + "\x00"}
+		span := command.ObjectSpan(id)
 		for _, h := range lock.holds {
 			add(Info{Span: span, Object: id, Mode: h.mode, Transaction: h.by.Transaction})
 		}

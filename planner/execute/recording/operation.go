@@ -114,7 +114,7 @@ func (op *Operation) Object(id object.ID, row []byte, partition object.Partition
 		a.Partition = partition
 	}
 	keys := keyList{table: a.Descriptor}
-	op.addKeyValues(&keys, command.Span{Start: id, End: id + "\x00"})
+	op.addKeyValues(&keys, command.ObjectSpan(id))
 	if row != nil && a.Kind == workload.Create {
 		values := op.decodeRow(row)
 		for i, v := range values {

@@ -88,7 +88,7 @@ func (sc *Scanner) unreachable(ctx context.Context, t *catalog.Table, p object.P
 func (sc *Scanner) latestRevisions(ctx context.Context, t *catalog.Table, ids []object.ID) (map[object.ID]object.Revision, error) {
 	spans := make([]command.Span, len(ids))
 	for i, id := range ids {
-		spans[i] = command.Span{Start: id, End: id + "\x00"}
+		spans[i] = command.ObjectSpan(id)
 	}
 	parts, layout, err := sc.svc.router.TablePartitions(t, sc.Stats)
 	if err != nil {

@@ -23,7 +23,7 @@ func (sc *Scanner) ReadExpected(ctx context.Context, t *catalog.Table, columns [
 		if !known {
 			at.Location = snap.Home(t, id)
 		}
-		spans[at.Partition] = append(spans[at.Partition], command.Span{Start: id, End: id + "\x00"})
+		spans[at.Partition] = append(spans[at.Partition], command.ObjectSpan(id))
 	}
 	program := projection.KeyAndColumns(t, columns)
 	read := command.Read{

@@ -219,7 +219,7 @@ func (w *windowedScan) narrowToLookup(ctx context.Context) error {
 	var points []command.Span
 	for _, id := range append(written, w.stored...) {
 		if command.SpanSet(w.read.Spans).Has(id) {
-			points = append(points, command.Span{Start: id, End: id + "\x00"})
+			points = append(points, command.ObjectSpan(id))
 		}
 	}
 	w.toLoad, w.bytes = command.NewSpanSet(points), r.windowBytes()

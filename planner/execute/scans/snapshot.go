@@ -108,7 +108,7 @@ func (sc *Scanner) idsAsRanges(t *catalog.Table, o plan.ResolvedKeys) plan.Resol
 	}
 	out := plan.ResolvedKeys{Home: t.Placement.Static || t.Grouped(), ColocatedKey: o.ColocatedKey}
 	for _, id := range o.IDs {
-		out.Spans = append(out.Spans, command.Span{Start: id, End: id + "\x00"})
+		out.Spans = append(out.Spans, command.ObjectSpan(id))
 		out.Home = out.Home && together(id, o.IDs[0])
 	}
 	return out

@@ -59,7 +59,7 @@ func (u *unpinnedReads) Read(ctx context.Context, p object.PartitionID, r *comma
 	}
 	read := unpinnedRead{partition: p, spans: slices.Clone(r.Spans), index: chunk.Changes.Index, follows: follows}
 	for _, t := range r.Targets {
-		read.spans = append(read.spans, command.Span{Start: t.ID, End: t.ID + "\x00"})
+		read.spans = append(read.spans, command.ObjectSpan(t.ID))
 	}
 	u.mu.Lock()
 	defer u.mu.Unlock()

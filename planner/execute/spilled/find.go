@@ -18,7 +18,7 @@ func (s *Rows) Find(dst []Row, id object.ID) ([]Row, error) {
 	if !s.span.Has(id) {
 		return dst, nil
 	}
-	return s.read(dst, command.Span{Start: id, End: id + "\x00"})
+	return s.read(dst, command.ObjectSpan(id))
 }
 
 // ReadWindow returns the rows in the first part of the spans, or in the last part if reverse is set, and the remaining spans.

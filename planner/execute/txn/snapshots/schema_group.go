@@ -60,7 +60,7 @@ func (mgr *Manager) ForSchemaGroups(ctx context.Context, tables []*catalog.Table
 // cannot contain a row.
 func (mgr *Manager) ownsSchemaGroup(ctx context.Context, s *Snapshot, p object.PartitionID, t *catalog.Table) bool {
 	start := object.NewID(t.ID, nil)
-	read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{{Start: start, End: start + "\x00"}}, Limit: -1, Home: true}
+	read := command.Read{Table: t.ID, Schema: t.Version, Spans: []command.Span{command.ObjectSpan(start)}, Limit: -1, Home: true}
 	chunk, err := mgr.router.Read(ctx, s.ForTable(t), p, t, &read, nil)
 	return err == nil && chunk.Rejection == nil && chunk.Err == nil
 }
