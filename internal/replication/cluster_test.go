@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,6 +29,8 @@ type counters struct {
 	total  int64
 	shown  int64 // total at the last call of Committed
 	space  *storage.Space
+
+	beforeApply atomic.Pointer[func()] // if set, it is called for each log entry
 }
 
 func (c *counters) Open(space *storage.Space) error {
@@ -48,6 +51,9 @@ func (c *counters) Open(space *storage.Space) error {
 }
 
 func (c *counters) Apply(entry Entry, batch *storage.Batch) ([]any, error) {
+	if hook := c.beforeApply.Load(); hook != nil {
+		(*hook)()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	results := make([]any, 0, len(entry.Commands))

@@ -29,7 +29,8 @@
 //   - The context's error, without ErrInterrupted: no effect.
 //
 // While one log entry is in flight, new commands are queued. The next entry batches the queued commands for all
-// state machines of the Raft group, up to the configured Limits.
+// state machines of the Raft group, up to the configured Limits. A command that is still queued when its term has ended
+// fails with NotLeader, even if the replica leads again.
 //
 // EnqueueSingleEntry submits commands for several state machines of one Raft group. They take effect atomically, at
 // one position in the log (see SingleEntryParticipant).

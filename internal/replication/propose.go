@@ -22,7 +22,8 @@ type proposal struct {
 	single   [1]AddressedCommand // backing array that avoids an allocation for one command
 	bytes    int
 	cost     time.Duration
-	kind     byte // if not zero, the proposal is not a command, and gets its own log entry of this kind
+	kind     byte   // if not zero, the proposal is not a command, and gets its own log entry of this kind
+	term     uint64 // the Raft term in which the proposal was queued
 	done     chan proposalResult
 
 	// These fields are guarded by the queue's mutex. Once a proposal has been taken from the queue for a log entry,
@@ -234,6 +235,7 @@ func (g *RaftGroup) enqueue(p *proposal) (Proposal, error) {
 		g.free(p)
 		return Proposal{}, err
 	}
+	p.term = g.raft.CurrentTerm()
 	if g.raft.State() != raft.Leader || g.ctx.Err() != nil {
 		g.free(p)
 		return Proposal{}, g.notLeader()
@@ -297,6 +299,10 @@ func (f *inFlightEntry) resolve() {
 // proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
 // committed, so its replication overlaps with applying this one.
 func (g *RaftGroup) proposeBatch(batch []*proposal) {
+	if batch = g.rejectEarlierTerms(batch); len(batch) == 0 {
+		g.queue.entryResolved()
+		return
+	}
 	f := &inFlightEntry{g: g, data: encodeEntry(batch, g.host.stamp()), batch: batch}
 	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
@@ -304,6 +310,21 @@ func (g *RaftGroup) proposeBatch(batch []*proposal) {
 	if !g.watchdogArmed.Swap(true) {
 		g.armWatchdog(f)
 	}
+}
+
+// rejectEarlierTerms fails the proposals that were queued in an earlier term, and returns the others. While the state
+// machines are slow, a proposal can stay in the queue until this replica leads again. Another leader may meanwhile have
+// invalidated what its proposer checked, such as row locks.
+func (g *RaftGroup) rejectEarlierTerms(batch []*proposal) []*proposal {
+	term, current := g.raft.CurrentTerm(), batch[:0]
+	for _, p := range batch {
+		if p.term == term {
+			current = append(current, p)
+		} else {
+			p.done <- proposalResult{err: g.notLeader()}
+		}
+	}
+	return current
 }
 
 // watchdogInterval is how long an entry may be in flight before a goroutine starts to wait for its Raft future.

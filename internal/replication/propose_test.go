@@ -3,8 +3,13 @@ package replication
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 
+	"github.com/hashicorp/raft"
+
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -44,5 +49,55 @@ func TestStopAfterCommitLeavesOutcomeUnknown(t *testing.T) {
 	(&inFlightEntry{g: g, batch: []*proposal{p}}).deliver(&applyResult{err: ErrStopped})
 	if _, err := (Proposal{p, g}).Result(t.Context()); !errors.Is(err, transport.ErrInterrupted) || errors.As(err, new(*transport.NotLeader)) {
 		t.Errorf("got %v, want ErrInterrupted", err)
+	}
+}
+
+// A slow state machine keeps commands in the queue while the leadership goes to another node and returns. Their proposers
+// have checked row locks in the first term, so the commands must not reach the log in the third.
+func TestQueuedCommandsEndWithTheirTerm(t *testing.T) {
+	bubble.Test(t, testQueuedCommandsEndWithTheirTerm)
+}
+
+func testQueuedCommandsEndWithTheirTerm(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
+	leader, other := c.leader(), c.follower()
+	stalled := make(chan struct{})
+	resume := sync.OnceFunc(func() { close(stalled) })
+	defer resume()
+	leader.machine.beforeApply.Store(new(func() { <-stalled }))
+	enqueue := func(command string) Proposal {
+		p, err := leader.group.Enqueue([]byte(command), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	// The first entry stalls the state machine. The second stays in flight, although it is committed.
+	var committed []Proposal
+	for range 2 {
+		index := leader.group.raft.LastIndex() + 1
+		committed = append(committed, enqueue("x 1"))
+		poll.Until(t, "the commit", func() bool { return leader.group.raft.CommitIndex() >= index })
+	}
+	queued := enqueue("x 10")
+	for _, transfer := range [][2]*replica{{leader, other}, {other, leader}} {
+		from, to := transfer[0], transfer[1]
+		if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the transfer", func() bool { return to.group.raft.State() == raft.Leader })
+	}
+	resume()
+
+	for _, p := range committed {
+		if _, err := p.Result(t.Context()); err != nil {
+			t.Errorf("a committed command returned %v", err)
+		}
+	}
+	if _, err := queued.Result(t.Context()); !errors.As(err, new(*transport.NotLeader)) {
+		t.Errorf("the queued command returned %v, want NotLeader", err)
+	}
+	if got := c.add("x 1"); got != 3 {
+		t.Errorf("the next command returned %d, want 3", got)
 	}
 }
