@@ -106,7 +106,11 @@ func (x *attempt) commitSingleEntry(ctx context.Context, assign []byte) (*comman
 func (x *attempt) commitSinglePartition(ctx context.Context, wait bool) (*command.Vote, error) {
 	s := &x.states[0]
 	if !rpc.FitsOneEntry([]command.ParticipantPart{{Part: *s.part}}) {
-		return nil, nil
+		// A part that cannot be split, such as one large row, is still committed here. Its only command commits in one phase
+		// and leaves no transaction record, so two-phase commit would resolve a lost reply as an abort.
+		if s.chunks = splitIntoChunks(s.part); len(s.chunks) > 1 {
+			return nil, nil
+		}
 	}
 	s.chunks = []prepareChunk{{part: *s.part}}
 	outcome, err := x.c.client.Send(ctx, s.partition, &command.Prepare{
