@@ -378,16 +378,20 @@ func addMoveLocks(q *rowlocks.Request, b *command.Depart) {
 // releaseCommandLocks is called when the sender stops waiting for the commands, with the error that it gets. If committed is
 // true, it also releases all row locks of their transaction.
 func (r *replica) releaseCommandLocks(q *rowlocks.Request, committed bool, err error) {
+	inFlight, isInFlight := errors.AsType[*inFlightError](err)
 	if !q.Owner.IsZero() {
 		switch {
 		case committed:
 			r.locks.Release(q.Owner)
 		case q.Grant != (command.LockGrant{}):
 			r.locks.EndCommit(q)
+		case isInFlight:
+			// Only a lock grant keeps a transaction's locks until its commit is decided, so the commands need their own.
+			r.locks.Inherit([]*rowlocks.Request{{Partition: q.Partition, Mode: q.Mode, IDs: q.IDs, Spans: q.Spans, Until: inFlight.finished}})
 		}
 		return // do not recycle q: the lock table may still refer to it
 	}
-	if inFlight, ok := errors.AsType[*inFlightError](err); ok {
+	if isInFlight {
 		// A session that got the locks now would read rows that are about to change or to leave the Raft group.
 		go func() {
 			<-inFlight.finished

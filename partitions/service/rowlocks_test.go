@@ -232,3 +232,47 @@ func testNoLockIsUsableAfterStepDown(t *testing.T) {
 		t.Errorf("the request returned %+v and %v, want a NotLeader error", answer, err)
 	}
 }
+
+// A commit without a lock grant takes row locks in the name of its transaction, which may end while the command is in the log.
+func TestLocksOutlastOwnerOfCommitWithoutGrant(t *testing.T) {
+	bubble.Test(t, testLocksOutlastOwnerOfCommitWithoutGrant)
+}
+
+func testLocksOutlastOwnerOfCommitWithoutGrant(t *testing.T) {
+	n := NewClusterOf(t, New, 1, 2, nil)[0]
+	Fill(t, n.Client, 1, 1)
+	if isLocked(t, n.Client, 1000, command.ForShare) {
+		t.Fatal("the row is locked before the command")
+	}
+	r := Must(n.Service.replica(1))
+	hold := Must(r.group.Hold(TestContext(t), replication.MaxHoldDuration, func() error { return nil })) // like a slow disk
+
+	ctx, cancel := context.WithCancel(TestContext(t))
+	go func() {
+		synctest.Wait()
+		cancel()
+	}()
+	owner := n.Client.NewTransaction()
+	k := rpc.NewCommand(1, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0, &command.Prepare{
+		Transaction: n.Client.Active.NextID(), Participants: []object.PartitionID{1}, Owner: owner,
+		Part: command.TransactionPart{Writes: []*command.Write{AddTo(1000, 1)}},
+	})
+	if _, err := n.Service.Execute(ctx, n.ID, k, false); !errors.Is(err, replication.ErrUndecided) {
+		t.Fatalf("the canceled command returned %v, want %v", err, replication.ErrUndecided)
+	}
+	if err := n.Service.Unlock(TestContext(t), 1, owner, nil); err != nil {
+		t.Fatal(err)
+	}
+	if !isLocked(t, n.Client, 1000, command.ForShare) {
+		t.Error("a session has locked the row while the command was in the log")
+	}
+
+	hold.Release(TestContext(t))
+	synctest.Wait()
+	if isLocked(t, n.Client, 1000, command.ForShare) {
+		t.Error("the row is still locked after the command was applied")
+	}
+	if got := ValueOf(t, n.Client, 1, 1000); got != 1 {
+		t.Errorf("n is %d after the command, want 1", got)
+	}
+}
