@@ -55,8 +55,7 @@ func (c *Client) Unlock(owner object.TransactionID) {
 	}
 }
 
-// ReleaseLocks asks the known leaders to release the locks of owner, which stays open. It does not retry, because owner may
-// be about to lock the same objects again.
+// ReleaseLocks asks the known leaders to release the locks of owner, whose commit has been decided. It does not retry.
 func (c *Client) ReleaseLocks(owner object.TransactionID) {
 	for p := range c.Active.TakeLocks(owner) {
 		if c.local != nil && c.local.Unlock(c.Tasks.Context(), p, owner, nil) == nil {
