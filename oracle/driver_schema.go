@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -28,6 +29,9 @@ const (
 	purgeBatchTables = 16
 	// parallelTables is the number of table commands sent to a partition concurrently.
 	parallelTables = 32
+	// verifyMoveWait limits how long a validation waits for one step of the moves in flight. The table is fenced meanwhile,
+	// and a move may be waiting for a transaction that needs the table.
+	verifyMoveWait = 10 * time.Second
 )
 
 // runJobPhase executes the current phase of a job and advances the job to the next phase. A previous leader may
@@ -309,6 +313,45 @@ func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure 
 	}
 	ctx, stop := d.requestLiveness.watch(d.ctx, j.Request)
 	defer stop()
+	// The partitions are scanned one by one, so the scan can miss a row whose move began before the fence. Such a move ends
+	// with a batch that is in flight during the scan, and the scan is then repeated. No move of a fenced table begins, so
+	// the number of moving objects only decreases.
+	for {
+		_, before := d.machine.MovesOf(t)
+		failure, ok = d.findViolation(ctx, j, t, layout, list)
+		if failure != nil || !ok {
+			return failure, ok
+		}
+		batches, _ := d.machine.MovesOf(t)
+		if !d.awaitBatches(batches, verifyMoveWait) {
+			failure = pgerror.New(pgerror.SerializationFailure, "could not validate table \"%s\" because its rows are being moved", t.Name)
+			return failure, d.ctx.Err() == nil
+		}
+		if _, after := d.machine.MovesOf(t); after == before {
+			return nil, true
+		}
+	}
+}
+
+// awaitBatches waits until the given batches have finished. It returns false after the timeout, or if the driver stops.
+func (d *driver) awaitBatches(batches []object.LocationVersion, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(d.ctx, timeout)
+	defer cancel()
+	for {
+		changed := d.machine.Changed()
+		if !slices.ContainsFunc(batches, d.machine.BatchInFlight) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// findViolation scans each partition of t once for each query in list. Its results are those of verify.
+func (d *driver) findViolation(ctx context.Context, j *state.SchemaJob, t *catalog.Table, layout object.PartitionID, list []command.ViolationQuery) (failure *pgerror.Error, ok bool) {
 	inPhase := d.liveJob(j)
 	live := func() bool { return inPhase() && d.machine.Snapshot().Layout() == layout } // otherwise the phase is repeated
 	for _, v := range list {

@@ -114,6 +114,21 @@ func (s *state) hasMovesInFlight(table object.TableID) bool {
 	return false
 }
 
+// MovesOf returns the unfinished batches that move rows of t or its placement groups, and the number of ids in them. It
+// omits releases and discards, which move no rows.
+func (m *Machine) MovesOf(t *catalog.Table) (batches []object.LocationVersion, ids int) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	table := cmp.Or(t.Placement.Group.ID, t.ID)
+	for _, b := range m.st.batches {
+		if b.Table == table && !b.done && !b.Release && b.Step != DiscardStep {
+			batches = append(batches, b.Move)
+			ids += len(b.IDs)
+		}
+	}
+	return batches, ids
+}
+
 // Moves returns the recently finished and the in-flight moves, oldest first.
 func (m *Machine) Moves() []catalog.Move {
 	m.mu.RLock()
