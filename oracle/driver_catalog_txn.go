@@ -16,7 +16,7 @@ import (
 // resolveOrphanedTxns starts a task to resolve each catalog transaction whose heartbeats have stopped.
 func (d *driver) resolveOrphanedTxns() {
 	for id, decision := range d.machine.CatalogTxns() {
-		if d.txnLiveness.sinceLastContact(id, d.began) > catalogTxnTimeout {
+		if d.txnLiveness.sinceLastContact(id, d.began) > catalogTxnTimeout && !d.machine.PostponesAbort(id) {
 			d.start("orphan", "draft "+id.String(), parallelJobs, func() { d.resolveOrphanedTxn(id, decision) })
 		}
 	}

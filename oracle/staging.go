@@ -131,7 +131,7 @@ func (r *Staging) sendPieces(ctx context.Context, pieces []*state.PreparedChange
 }
 
 // Close drops the staged objects, unless the transaction has committed. It works even if ctx is done. If the oracle is
-// unreachable, it drops them itself when it misses the heartbeats.
+// unreachable, or another transaction is committing a change of the schemas, it drops them when it misses the heartbeats.
 func (r *Staging) Close(ctx context.Context) {
 	c := r.txn.c
 	if !c.catalogTxns.unregister(r.txn) {

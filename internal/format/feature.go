@@ -46,6 +46,9 @@ var DomainsCheckedOnce = Feature{13}
 // RestorePieces lets a restore send a large commit to the oracle in several log entries.
 var RestorePieces = Feature{13}
 
+// PostponedRestoreAborts lets the oracle ignore the abort of a restore while a change of the schemas is prepared.
+var PostponedRestoreAborts = Feature{13}
+
 // ReadsOfHeldTables lets a backup read a table that has an uncommitted schema change. See command.Read.Descriptor.
 var ReadsOfHeldTables = Feature{13}
 

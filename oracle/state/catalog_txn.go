@@ -360,6 +360,9 @@ func (t *applyContext) finalize(c *FinalizeCatalogTxn) {
 		}
 		return
 	}
+	if t.postponesAbort(known) { // the heartbeats have stopped, so the leader repeats the abort
+		return
+	}
 	t.releaseClaims(known)
 	discarded, slot := c.CreatedTables, c.Slot
 	var changed, gone []*catalog.Table

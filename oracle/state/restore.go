@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -96,6 +97,24 @@ func (t *applyContext) publishPlacement(d *CatalogDelta) {
 		}
 	}
 	t.setLayout(t.partitions, t.slots)
+}
+
+// postponesAbort reports whether txn is a restore that must keep its staged schemas until another transaction has ended. That
+// transaction has prepared the complete list of schemas, so its commit would bring them back. Its commit may also precede the abort
+// in the history of the catalog, and the abort's list would then remove the new schemas for all readers of the change log.
+func (s *state) postponesAbort(txn *catalogTxnRecord) bool {
+	if !txn.Staged || txn.Prepared != nil || !s.inDoubt() {
+		return false
+	}
+	return s.prepared.Prepared.Delta.Schemas != nil && s.cluster.Has(format.PostponedRestoreAborts)
+}
+
+// PostponesAbort reports whether a FinalizeCatalogTxn for an open transaction would have no effect now.
+func (m *Machine) PostponesAbort(id object.TransactionID) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	txn := m.st.catalogTxns[id]
+	return txn != nil && m.st.postponesAbort(txn)
 }
 
 // dropStaged removes the schemas that an aborted restore has staged, and everything in them.
