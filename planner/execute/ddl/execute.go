@@ -33,7 +33,14 @@ type executor struct {
 	rewrittenKeys []keyRef          // see markRewrittenKeys
 }
 
+// executorOf returns the executor of the statement of wr. It turns stale reads off, because a stale scan has no snapshot, and
+// would miss a row that moves to another partition. Reads in a transaction are never stale.
 func (svc *Service) executorOf(wr *dml.Writer) *executor {
+	if wr.Tx == nil && wr.Settings.MaxStaleness != 0 {
+		latest := *wr.Settings
+		latest.MaxStaleness = 0
+		wr.Settings = &latest
+	}
 	return &executor{Statement: wr.Statement, svc: svc, scanner: &wr.Scanner, constraints: &wr.Constraints, writer: wr}
 }
 
