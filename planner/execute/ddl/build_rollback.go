@@ -44,7 +44,10 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 		return unfinished && (a.made[id] || slices.Contains(a.checked, id))
 	}
 	next := *t
-	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool { return isDropped(x.OID, x.Building || !x.Global()) })
+	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool {
+		isOwnLocal := a.made[x.OID] && !x.Global() // it is valid before buildLocalIndexes has ended
+		return isDropped(x.OID, x.Building || isOwnLocal)
+	})
 	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return isDropped(k.OID, k.Building) })
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
 		return nil
@@ -80,7 +83,10 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 		waiting, stop := interrupt.WithGracePeriod(ctx, rollbackGrace)
 		defer stop()
 		if a.concurrent {
-			_ = dx.retireIndexes(waiting, t, a.all()) // after an error, they are removed at once
+			// retireIndexes would also remove a local index that another session completes while it waits.
+			if len(a.made) > 0 || anyIndex(t, a.all(), (*catalog.Index).Global) {
+				_ = dx.retireIndexes(waiting, t, a.all()) // after an error, they are removed at once
+			}
 		} else if release, err := dx.lock(waiting, inMode(catalog.LockModeOfChange(t, a.removeFrom(t)), t)); err == nil {
 			defer release()
 		}

@@ -1,6 +1,7 @@
 package execution
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -33,4 +34,43 @@ func testBuildIgnoresStaleReadSetting(t *testing.T) {
 	s.exec("SET ssmr.read_consistency = stale")
 	s.want("ALTER TABLE child VALIDATE CONSTRAINT k", "23503")
 	<-moved
+}
+
+// A node resumes an orphaned build, and is then cut off. Another node completes the build. The first node's run fails, but must
+// not remove the valid constraint.
+func TestFailedResumedBuildKeepsCompletedConstraint(t *testing.T) {
+	testcluster.Run(t, testFailedResumedBuildKeepsCompletedConstraint)
+}
+
+func testFailedResumedBuildKeepsCompletedConstraint(t *testing.T) {
+	c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+	c.Settle()
+	followers := c.Others(c.Leader(1))
+	s := session{T: t, node: followers[0]}.another()
+	s.exec("CREATE TABLE item (id int PRIMARY KEY, name text); INSERT INTO item VALUES (1, 'a')")
+	c.Settle()
+
+	const fillsValueColumn = "before Prepare"
+	pause := c.PauseAt(fillsValueColumn)
+	owner, ended := harness.Connect(t, followers[1]), make(chan struct{})
+	go func() {
+		defer close(ended)
+		_, _ = owner.Exec(context.Background(), "ALTER TABLE item ADD CONSTRAINT built EXCLUDE (regexp_replace(name, 'x', '') WITH =)")
+	}()
+	pause.Wait()
+	pause = c.PauseAt(fillsValueColumn)
+	followers[1].Kill()
+	<-ended
+	followers[1].Start()
+
+	c.Network.Split(pause.Wait().Name)
+	const isValid = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('built')"
+	time.Sleep(30 * time.Second)
+	s.await(isValid, "t")
+	pause.Resume()
+	time.Sleep(2 * time.Minute) // the first run gives up
+	c.Network.Heal(true)
+	time.Sleep(20 * time.Second) // its rollback reaches the oracle
+	s.want(isValid, "t")
+	s.want("INSERT INTO item VALUES (2, 'a')", "23P01")
 }
