@@ -61,6 +61,11 @@ func (s *snapshotStore) advance(applied, term uint64) error {
 	if _, last, _ := s.log.extent(); applied > last || applied <= s.index() {
 		return nil
 	}
+	// After a crash between a state transfer and commitReceived, the log may have uncommitted entries up to the applied
+	// index. A snapshot would hide them from Raft's consistency check, and this replica would later send them as a leader.
+	if entry, _, err := s.log.entryID(applied); err != nil || entry.term != term {
+		return err
+	}
 	next, err := s.recordAt(applied, term)
 	if err != nil || len(next.Configuration.Servers) == 0 { // the replica has no configuration yet
 		return err

@@ -1,0 +1,91 @@
+package replication
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+)
+
+// awaitApplied waits until all running replicas have applied the entries that the leader has applied.
+func (c *testCluster) awaitApplied() {
+	c.t.Helper()
+	index := c.leader().group.AppliedIndex()
+	for _, r := range c.replicas {
+		poll.Until(c.t, "the followers", func() bool { return r.host == nil || r.group.AppliedIndex() >= index })
+	}
+}
+
+// A deposed leader receives a newer state and crashes before it has deleted its log. The uncommitted entries in that log
+// are below the applied index. It must not send them to a follower when it leads again.
+func TestCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
+	bubble.Test(t, testCrashAfterStateTransferDiscardsUncommittedEntries)
+}
+
+func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
+	var deposed *replica
+	crashed := make(chan *storagetest.Disk, 1)
+	crash := sync.OnceFunc(func() { crashed <- deposed.disk.Crash() })
+	c := newTestCluster(t, 5, func(_ object.NodeID, cfg *Config) {
+		cfg.CrashPoints = func(p crashpoint.Point) {
+			if p.Step == "RecordSnapshot" {
+				crash()
+			}
+		}
+	})
+	transfer := func(from, to *replica) {
+		if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the leadership transfer", to.group.IsLeader)
+	}
+	c.add("x 1")
+	c.awaitApplied()
+	deposed = c.leader()
+	lagging := c.follower()
+	c.stop(lagging.id)
+	c.net.split(deposed.id, true)
+	if _, err := deposed.group.Enqueue([]byte("x 100"), 0); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		deposed.group.raft.Barrier(0)
+	}
+	leader := c.leader(deposed.id)
+	if _, err := leader.group.Propose(t.Context(), []byte("x 1")); err != nil {
+		t.Fatal(err)
+	}
+	// A third leader has no message in flight that would replace the uncommitted entries before its snapshot arrives.
+	var third *replica
+	for _, r := range c.replicas {
+		if r != leader && r != deposed && r != lagging {
+			third = r
+		}
+	}
+	index := leader.group.AppliedIndex()
+	if err := errors.Join(third.group.WaitApplied(t.Context(), index), third.group.DiscardLog(t.Context(), index)); err != nil {
+		t.Fatal(err)
+	}
+	transfer(leader, third)
+	time.Sleep(testHeartbeat)
+	c.net.split(deposed.id, false)
+	poll.Until(t, "the state transfer", func() bool { return len(crashed) > 0 })
+	c.stop(deposed.id)
+	deposed.disk = <-crashed
+	c.start(deposed.id)
+	c.add("x 1")
+	c.awaitApplied()
+
+	transfer(third, deposed)
+	c.start(lagging.id)
+	c.awaitApplied()
+	if got, err := lagging.machine.read("x"); got != 3 {
+		t.Errorf("the lagging follower has x = %d, %v; want 3", got, err)
+	}
+}
