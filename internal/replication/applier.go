@@ -443,9 +443,12 @@ func (a *applier) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("snapshot belongs to Raft group %d", t.group)
 	}
 	if t.index > a.index {
-		if err := a.fetch(t); err != nil {
-			return err
-		}
+		err = a.fetch(t)
+	} else {
+		err = a.g.host.cfg.State.Sync(a.g.ctx) // the log that could replay unsynced writes is about to be deleted
+	}
+	if err != nil {
+		return err
 	}
 	return a.g.snapshots.commitReceived(text, t.index)
 }

@@ -184,8 +184,8 @@ func (s *snapshotSink) Close() error {
 }
 
 // commitReceived persists the record of the received snapshot that has the given token. It also deletes the whole
-// log, because each entry is older than the snapshot or conflicts with it. The caller has already replaced the state
-// durably.
+// log, because each entry is older than the snapshot or conflicts with it. The caller has already made the state
+// durable.
 func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	s.mu.Lock()
 	var found *snapshotSink

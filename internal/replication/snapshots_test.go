@@ -89,3 +89,33 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 		t.Errorf("the lagging follower has x = %d, %v; want 3", got, err)
 	}
 }
+
+// A follower that lacks only barriers installs a snapshot without a state transfer, and deletes its log. Its own state
+// must be durable by then.
+func TestSnapshotWithoutTransferSurvivesPowerFailure(t *testing.T) {
+	bubble.Test(t, testSnapshotWithoutTransferSurvivesPowerFailure)
+}
+
+func testSnapshotWithoutTransferSurvivesPowerFailure(t *testing.T) {
+	c := newStableLeaderCluster(t, nil)
+	c.add("x 1")
+	c.awaitApplied()
+	leader, follower := c.leader().group, c.follower()
+	c.net.split(follower.id, true)
+	for range 2 * entriesPerMessage {
+		if err := leader.raft.Barrier(0).Error(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	last := leader.raft.LastIndex()
+	if err := leader.DiscardLog(t.Context(), last); err != nil {
+		t.Fatal(err)
+	}
+	c.net.split(follower.id, false)
+	poll.Until(t, "the snapshot", func() bool { return follower.group.snapshots.index() == last })
+	c.crash(follower.id)
+	c.start(follower.id)
+	if got, err := follower.machine.read("x"); got != 1 {
+		t.Errorf("after the power failure, x = %d, %v; want 1", got, err)
+	}
+}
