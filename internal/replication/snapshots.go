@@ -216,6 +216,7 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 		b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
 		s.log.mu.Lock()
 		s.log.replaced = replacedEntries{after: r.Index, last: max(s.log.last, s.log.replaced.last)}
+		s.log.dropFrom(r.Index + 1) // lowers the durable index, because these indexes will be used again
 		s.log.resetEntries()
 		s.log.mu.Unlock()
 	}

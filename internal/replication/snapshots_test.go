@@ -119,3 +119,26 @@ func testSnapshotWithoutTransferSurvivesPowerFailure(t *testing.T) {
 		t.Errorf("after the power failure, x = %d, %v; want 1", got, err)
 	}
 }
+
+// A snapshot replaces a longer log, whose indexes are then used again. If this replica becomes the leader, its entries at
+// those indexes must not count as durable before their sync.
+func TestDurableIndexAfterSnapshotReplacesLongerLog(t *testing.T) {
+	f := newLogFixture(t, Limits{})
+	f.append(1, 10, 10)
+	var received snapshotRecord
+	received.Index = 4
+	if err := (&snapshotStore{log: f.log}).record(received, true); err != nil {
+		t.Fatal(err)
+	}
+	f.append(5, 6, 10)
+	f.log.canSyncAsync = func() bool { return true }
+	f.log.ready.Store(true)
+	resume := f.disk.Stall(storagetest.Sync)
+	defer resume()
+	f.append(7, 7, 10)
+	if got := f.log.durableIndex(); got != 6 {
+		t.Errorf("the durable index is %d, want 6", got)
+	}
+	resume()
+	f.log.close()
+}
