@@ -27,6 +27,8 @@ type snapshotStore struct {
 	log         *logStore
 	crashPoints crashpoint.Hook
 
+	recording sleeplock.Mutex // serializes the recording of local and received snapshots
+
 	mu      sleeplock.Mutex // guards the fields below
 	current *snapshotRecord
 	pending map[string]*snapshotSink
@@ -174,13 +176,25 @@ func (s *snapshotSink) Cancel() error { return nil }
 // Close persists a local snapshot. A received snapshot stays pending until commitReceived.
 func (s *snapshotSink) Close() error {
 	if s.local {
-		return s.store.record(snapshotRecord{s.meta, s.state}, false)
+		return s.store.commitLocal(snapshotRecord{s.meta, s.state})
 	}
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
 	clear(s.store.pending)
 	s.store.pending[s.meta.ID] = s
 	return nil
+}
+
+// commitLocal persists the record of a snapshot that this replica has taken. It fails if a newer snapshot was installed
+// in the meantime, because the log no longer has the entries between the two. The error keeps Raft from lowering its own
+// snapshot index.
+func (s *snapshotStore) commitLocal(r snapshotRecord) error {
+	s.recording.Lock()
+	defer s.recording.Unlock()
+	if newest := s.index(); r.Index < newest {
+		return fmt.Errorf("snapshot at index %d is older than the installed snapshot at index %d", r.Index, newest)
+	}
+	return s.record(r, false)
 }
 
 // commitReceived persists the record of the received snapshot that has the given token. It also deletes the whole
@@ -201,6 +215,8 @@ func (s *snapshotStore) commitReceived(token []byte, state uint64) error {
 	}
 	s.crashPoints.BeforeStep(crashpoint.ReplicaChange, "RecordSnapshot")
 	defer s.crashPoints.AfterStep(crashpoint.ReplicaChange, "RecordSnapshot")
+	s.recording.Lock()
+	defer s.recording.Unlock()
 	return s.record(snapshotRecord{found.meta, state}, true)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -141,4 +142,31 @@ func TestDurableIndexAfterSnapshotReplacesLongerLog(t *testing.T) {
 	}
 	resume()
 	f.log.close()
+}
+
+// A replica begins a snapshot of its own, and installs a newer one from its leader before it has recorded the first. The
+// older record must not replace the newer one, because the log no longer has the entries between them.
+func TestLocalSnapshotDoesNotReplaceNewerOne(t *testing.T) {
+	bubble.Test(t, testLocalSnapshotDoesNotReplaceNewerOne)
+}
+
+func testLocalSnapshotDoesNotReplaceNewerOne(t *testing.T) {
+	c := newTestCluster(t, 3, nil)
+	c.stop("a")
+	c.stop("b")
+	g := c.replicas["c"].group.RaftGroup
+	l := &scriptedLeader{t: t, to: g, from: "a", term: g.raft.CurrentTerm() + 10}
+	l.install(100)
+
+	g.applier.mu.Lock() // stalls the apply goroutine
+	time.AfterFunc(time.Millisecond, g.applier.mu.Unlock)
+	compacted := make(chan error, 1)
+	go func() { compacted <- g.Compact(t.Context()) }()
+	synctest.Wait()
+	l.install(200)
+	t.Logf("Compact returned %v", <-compacted)
+	if got := g.snapshots.index(); got != 200 {
+		t.Errorf("the snapshot is at index %d, want 200", got)
+	}
+	l.append(200, 205, 0)
 }
