@@ -299,11 +299,12 @@ func (f *inFlightEntry) resolve() {
 // proposeBatch submits proposals to Raft as one log entry. The next entry is submitted as soon as this one is
 // committed, so its replication overlaps with applying this one.
 func (g *RaftGroup) proposeBatch(batch []*proposal) {
+	stamp := g.host.stamp() // may wait for seconds, so the term is checked afterwards
 	if batch = g.rejectEarlierTerms(batch); len(batch) == 0 {
 		g.queue.entryResolved()
 		return
 	}
-	f := &inFlightEntry{g: g, data: encodeEntry(batch, g.host.stamp()), batch: batch}
+	f := &inFlightEntry{g: g, data: encodeEntry(batch, stamp), batch: batch}
 	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/transport"
@@ -99,5 +100,32 @@ func testQueuedCommandsEndWithTheirTerm(t *testing.T) {
 	}
 	if got := c.add("x 1"); got != 3 {
 		t.Errorf("the next command returned %d, want 3", got)
+	}
+}
+
+// A restarted leader may wait for its clock before it stamps an entry. The leadership can leave and return during that
+// wait too.
+func TestCommandsThatAwaitTheClockEndWithTheirTerm(t *testing.T) {
+	bubble.Test(t, testCommandsThatAwaitTheClockEndWithTheirTerm)
+}
+
+func testCommandsThatAwaitTheClockEndWithTheirTerm(t *testing.T) {
+	var whileWaiting func()
+	c := newStableLeaderCluster(t, func(_ object.NodeID, cfg *Config) {
+		cfg.AwaitClock = func() { whileWaiting() }
+	})
+	leader, other := c.leader(), c.follower()
+	whileWaiting = func() {
+		for _, transfer := range [][2]*replica{{leader, other}, {other, leader}} {
+			from, to := transfer[0], transfer[1]
+			if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
+				t.Fatal(err)
+			}
+			poll.Until(t, "the transfer", to.group.IsLeader)
+		}
+	}
+	leader.node.clock.Observe(someTime)
+	if _, err := leader.group.Propose(t.Context(), []byte("x 1")); !errors.As(err, new(*transport.NotLeader)) {
+		t.Errorf("the command returned %v, want NotLeader", err)
 	}
 }
