@@ -139,3 +139,21 @@ func TestDelegatedReadsPreventWriteSkew(t *testing.T) {
 		}
 	}
 }
+
+// A delegate does not know the revision that a transaction has chosen, so it must not commit that transaction.
+func TestReturnedXminSurvivesDeferredChecks(t *testing.T) {
+	atEachLevel(t, func(t *testing.T, cfg Config) {
+		w := memcluster.New(t, 1)
+		b := newBackend(t, w, cfg)
+		t.Cleanup(w.Delegations().Serve(b.RunDelegated))
+		c := connectDelegating(t, b)
+		c.do(t, delegationSchema)
+		c.do(t, "INSERT INTO book VALUES (50, 1)")
+		c.do(t, "BEGIN")
+		returned := c.value(t, "INSERT INTO review VALUES (1, 50) RETURNING xmin")
+		c.do(t, "COMMIT")
+		if stored := c.value(t, "SELECT xmin FROM review"); stored != returned {
+			t.Errorf("xmin is %s after the commit, but INSERT returned %s", stored, returned)
+		}
+	})
+}

@@ -39,6 +39,9 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 	if t.state.Set.Writes() == 0 || len(t.Events.Messages()) > 0 || t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true }) {
 		return nil, 0
 	}
+	if t.revision != 0 { // the delegate would commit the rows with another xmin than the client has seen
+		return nil, 0
+	}
 	state := t.Lend()
 	if state == nil {
 		return nil, 0
