@@ -259,3 +259,35 @@ func TestCompoundStatementNotifies(t *testing.T) {
 		t.Errorf("got %d notifications, want 1", heard)
 	}
 }
+
+// EXPLAIN ANALYZE formats the plan after its write has committed. A cancellation must not hide that commit.
+func TestCancelAfterExplainedWrite(t *testing.T) {
+	w := memcluster.New(t, 4)
+	c := connect(t, newBackend(t, w, Config{}), nil)
+	c.do(t, "CREATE TABLE t (id int PRIMARY KEY)")
+	for sql, want := range map[string]int{
+		"INSERT INTO t VALUES (3)":                   3,
+		"INSERT INTO t VALUES (3), (4) RETURNING id": 4,
+		"DELETE FROM t WHERE id = 1":                 1,
+		"DELETE FROM t":                              0,
+	} {
+		c.do(t, "DELETE FROM t; INSERT INTO t VALUES (1), (2)")
+		ctx, cancel := context.WithCancel(t.Context())
+		w.SetHook(func(step string, _ object.PartitionID) error {
+			if step == "written" || step == "transacted" {
+				cancel()
+			}
+			return nil
+		})
+		err := c.query(ctx, "EXPLAIN ANALYZE "+sql)
+		w.SetHook(nil)
+		cancel()
+		if err != nil && !pgerror.HasCode(err, pgerror.StatementCompletionUnknown) {
+			t.Errorf("EXPLAIN ANALYZE %s failed with %q, want success or 40003", sql, err)
+		}
+		c.take()
+		if got := c.countRows(t, "t"); got != want {
+			t.Errorf("EXPLAIN ANALYZE %s has left %d rows, want %d", sql, got, want)
+		}
+	}
+}

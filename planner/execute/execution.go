@@ -29,6 +29,7 @@ type Execution struct {
 	rowsReturned int64
 	hints        scans.ResultHints
 	ended        bool
+	committed    bool   // the write of EXPLAIN ANALYZE has taken effect
 	querySession uint32 // the result of locking.Manager.AwaitTables; 0 after unlockTables
 
 	incoming       *incoming // nil unless the statement belongs to a session of another node
@@ -55,6 +56,9 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	e.init(ctx, p, params, settings, tx)
 	e.st.BeginRecording()
 	if err := e.start(ctx); err != nil {
+		if e.committed {
+			err = errAfterExplainedWrite(ctx, err)
+		}
 		e.writer.FindCopyCulprit(ctx, err)
 		e.st.DiscardRecording()
 		e.st.Meter.DiscardWritten()

@@ -142,6 +142,7 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 	if err := e.root(ctx, p.Root); err != nil {
 		return err
 	}
+	e.committed = e.TookEffect()
 	rows := int64(0)
 	for e.st.Rows != nil {
 		_, ok, err := e.st.Rows.Next(ctx)
@@ -167,6 +168,14 @@ func (e *Execution) analyze(ctx context.Context, p *plan.Plan) error {
 	}
 	e.st.Stats.Explained().Executing = e.x.deps.Clock.Now().Sub(start)
 	return nil
+}
+
+// errAfterExplainedWrite converts an error that follows the commit of EXPLAIN ANALYZE. Any SQLSTATE other than 40003 would
+// claim that the statement had no effect.
+func errAfterExplainedWrite(ctx context.Context, err error) error {
+	cause := pgerror.From(interrupt.Cause(ctx, err))
+	return pgerror.New(pgerror.StatementCompletionUnknown, "could not return the plan of the statement: %s", cause.Message).
+		WithDetail("The statement's writes have taken effect.")
 }
 
 // explainWithoutRunning collects the keys and partitions that an execution would start with.
