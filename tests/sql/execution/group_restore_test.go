@@ -471,3 +471,27 @@ func testRestoreGroupInRegion(t *testing.T) {
 	s.exec("RESTORE " + group + " AS copied FROM " + url)
 	s.in("copied").want(placed, "1 3")
 }
+
+func TestRestoreGroupIgnoresForeignArchives(t *testing.T) {
+	testcluster.Run(t, testRestoreGroupIgnoresForeignArchives)
+}
+
+// Without an ID, the archive of another cluster must not replace a tenant's rows, even if it is the newest one.
+func testRestoreGroupIgnoresForeignArchives(t *testing.T) {
+	url := "file://" + t.TempDir()
+	const table = "CREATE TABLE firm (id int PRIMARY KEY, name text) WITH ('placement.group' = 'id');"
+	other := startNode(t, harness.Hash, "--backup-url", url, "--backup-archive")
+	other.await("SELECT restorable_from IS NOT NULL FROM ssmr.archive", "t")
+	other.exec(table + "INSERT INTO firm VALUES (1, 'theirs')")
+	id := strings.Fields(other.exec("BACKUP TO '" + url + "'"))[0]
+	time.Sleep(time.Second)
+	other.await("SELECT restorable_until > '"+time.Now().Format(time.RFC3339Nano)+"' FROM ssmr.archive", "t")
+
+	s := startNode(t, harness.Hash)
+	s.exec(table + "INSERT INTO firm VALUES (1, 'ours')")
+	restore := "RESTORE GROUP firm WHERE id = 1 FROM '" + url + "'"
+	s.want(restore+" AS OF 'latest'", "58P01")
+	s.want("SELECT name FROM firm", "ours")
+	s.exec(restore + " BACKUP '" + id + "' AS OF 'latest'")
+	s.want("SELECT name FROM firm", "theirs")
+}
