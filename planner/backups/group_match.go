@@ -75,11 +75,12 @@ func (r *restoreRun) matchTables(snap *catalog.Snapshot, current, restored *grou
 
 // matchColumns sets m.columns and m.sources. It describes the first difference, or returns "" if there is none.
 func (m *tableMatch) matchColumns(snap *catalog.Snapshot, img *image) string {
-	position := func(t *catalog.Table, name string) int {
-		return slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return holdsData(&c) && c.Name == name })
+	// A user's column may have the same name as a hidden copy of a placement group column.
+	position := func(t *catalog.Table, of *catalog.Column) int {
+		return slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return holdsData(&c) && c.Name == of.Name && c.GroupCopy == of.GroupCopy })
 	}
 	for _, c := range m.restored.Columns {
-		if holdsData(&c) && position(m.Table, c.Name) < 0 {
+		if holdsData(&c) && position(m.Table, &c) < 0 {
 			return fmt.Sprintf("column \"%s\" was dropped or renamed", c.Name)
 		}
 	}
@@ -87,7 +88,7 @@ func (m *tableMatch) matchColumns(snap *catalog.Snapshot, img *image) string {
 		if !holdsData(&c) {
 			continue
 		}
-		source := position(m.restored, c.Name)
+		source := position(m.restored, &c)
 		if source < 0 {
 			return fmt.Sprintf("column \"%s\" was added", c.Name)
 		}

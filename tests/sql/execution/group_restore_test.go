@@ -495,3 +495,20 @@ func testRestoreGroupIgnoresForeignArchives(t *testing.T) {
 	s.exec(restore + " BACKUP '" + id + "' AS OF 'latest'")
 	s.want("SELECT name FROM firm", "theirs")
 }
+
+func TestRestoreGroupWithNameOfHiddenColumn(t *testing.T) {
+	testcluster.Run(t, testRestoreGroupWithNameOfHiddenColumn)
+}
+
+// A user's column may have the name of the hidden column that holds a row's placement group.
+func testRestoreGroupWithNameOfHiddenColumn(t *testing.T) {
+	s, url := startNode(t, harness.Hash), "'file://"+t.TempDir()+"'"
+	s.exec(`CREATE TABLE firm (id int PRIMARY KEY) WITH ('placement.group' = 'id');
+		CREATE TABLE note (firm int REFERENCES firm, _group_1 int) WITH ('placement.follow' = 'note_firm_fkey');
+		INSERT INTO firm VALUES (1), (2);
+		INSERT INTO note VALUES (1, 2)`)
+	s.exec("BACKUP TO " + url)
+	s.exec("RESTORE GROUP firm WHERE id = 1 FROM " + url)
+	s.want("SELECT _group_1 FROM note WHERE firm = 1", "2")
+	s.wantConsistent("note")
+}
