@@ -243,7 +243,7 @@ func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
 			if v.Rejection == nil && v.Conflict != nil && v.Conflict.ID == e.ID {
 				return b.buffer.errStreamConflict(b.table, &e)
 			}
-			rows = append(rows, spilled.Row{ID: e.ID, At: object.Location{Partition: part.Partition, Version: e.Version}, Row: e.Row, Revision: e.Revision})
+			rows = append(rows, rowOfEffect(part.Partition, &e))
 		}
 	}
 	if b.rwsetRouter == nil { // the new router will receive the same rejections again
@@ -254,6 +254,12 @@ func (b *bulkLoadBatch) requeueRejected(ctx context.Context) error {
 		return err
 	}
 	return b.buildRoutedParts(ctx)
+}
+
+// rowOfEffect returns the spilled write from which an effect for partition p was built. It keeps the write's position among
+// the changes of its transaction.
+func rowOfEffect(p object.PartitionID, e *command.Effect) spilled.Row {
+	return spilled.Row{ID: e.ID, At: object.Location{Partition: p, Version: e.Version}, Row: e.Row, Revision: e.Revision, Seq: uint64(e.Order)}
 }
 
 // removePartition removes the objects that are located in partition p.

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/spilled"
+	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
 )
 
 func TestBulkLoadPausesForOtherClients(t *testing.T) {
@@ -43,5 +47,20 @@ func TestBulkLoadPausesForOtherClients(t *testing.T) {
 				t.Errorf("with %s, two batches took %v, want %v", c.name, took, c.want)
 			}
 		})
+	}
+}
+
+// A write that a partition has rejected is sent again. It must keep its position in the change stream.
+func TestRedirectedWriteKeepsItsEffect(t *testing.T) {
+	state := txnstate.State{OrdersWrites: true}
+	effectOf := func(r spilled.Row) command.Effect {
+		o := rwset.ObjectOf(&r)
+		return state.Effect(&o, command.Target{ID: r.ID, Version: r.At.Version}, true)
+	}
+	for _, row := range [][]byte{[]byte("new"), nil} {
+		first := effectOf(spilled.Row{ID: "id", At: object.Location{Partition: 2, Version: 3}, Row: row, Revision: 5, Seq: 7})
+		if again := effectOf(rowOfEffect(2, &first)); first.Order != 7 || !reflect.DeepEqual(again, first) {
+			t.Errorf("the write was sent as %+v and then as %+v; want the same effect, with the order 7", first, again)
+		}
 	}
 }
