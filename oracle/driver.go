@@ -63,7 +63,7 @@ func (s *Service) roundTrip() time.Duration {
 // startDriver starts a driver and returns a function that stops it.
 func (s *Service) startDriver() (resign func()) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newDepartureGate(s.roundTrip), ended: make(chan struct{}, 1), activeTasks: make(map[string]bool), activeByKind: make(map[string]int)}
+	d := &driver{Service: s, ctx: ctx, began: time.Now(), gate: newDepartureGate(s.roundTrip), ended: make(chan struct{}, 1), activeTasks: make(map[string]string), activeByKind: make(map[string]int)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -84,9 +84,12 @@ type driver struct {
 
 	strays strayDescriptors
 
-	mu           sync.Mutex
-	activeTasks  map[string]bool // guarded by mu; names of the running tasks
-	activeByKind map[string]int  // guarded by mu; number of running tasks per kind
+	// Only the goroutine of run uses these fields. A task stays in them until forgetEndedTasks has seen its end.
+	activeTasks  map[string]string // the kind of each task, by name
+	activeByKind map[string]int    // the number of tasks of each kind
+
+	mu         sync.Mutex
+	endedTasks []string // guarded by mu
 
 	announcedFloor atomic.Uint64 // the version floor that all partitions have received
 }
@@ -105,6 +108,7 @@ func (d *driver) run() {
 	sweeper := &directorySweeper{driver: d}
 	for {
 		changed := d.machine.Changed()
+		d.forgetEndedTasks()
 		d.startTasks()
 		select {
 		case <-changed:
@@ -122,20 +126,15 @@ func (d *driver) run() {
 // start runs a task in the background. It does nothing if a task with the same name is already running, or if the
 // number of running tasks of this kind has reached limit.
 func (d *driver) start(kind, name string, limit int, task func()) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.activeTasks[name] || d.activeByKind[kind] >= limit || d.ctx.Err() != nil {
+	if _, active := d.activeTasks[name]; active || d.activeByKind[kind] >= limit || d.ctx.Err() != nil {
 		return
 	}
-	d.activeTasks[name] = true
+	d.activeTasks[name] = kind
 	d.activeByKind[kind]++
 	d.tasks.Go(func() {
 		defer func() {
 			d.mu.Lock()
-			delete(d.activeTasks, name)
-			if d.activeByKind[kind]--; d.activeByKind[kind] == 0 {
-				delete(d.activeByKind, kind)
-			}
+			d.endedTasks = append(d.endedTasks, name)
 			d.mu.Unlock()
 			select {
 			case d.ended <- struct{}{}:
@@ -144,6 +143,22 @@ func (d *driver) start(kind, name string, limit int, task func()) {
 		}()
 		task()
 	})
+}
+
+// forgetEndedTasks allows the tasks that have ended to start again. It must precede the reading of the pending work, which
+// could otherwise list work that a task has just completed.
+func (d *driver) forgetEndedTasks() {
+	d.mu.Lock()
+	ended := d.endedTasks
+	d.endedTasks = nil
+	d.mu.Unlock()
+	for _, name := range ended {
+		kind := d.activeTasks[name]
+		delete(d.activeTasks, name)
+		if d.activeByKind[kind]--; d.activeByKind[kind] == 0 {
+			delete(d.activeByKind, kind)
+		}
+	}
 }
 
 func (d *driver) startTasks() {
