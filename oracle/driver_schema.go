@@ -29,8 +29,8 @@ const (
 	purgeBatchTables = 16
 	// parallelTables is the number of table commands sent to a partition concurrently.
 	parallelTables = 32
-	// verifyMoveWait limits how long a validation waits for one step of the moves in flight. The table is fenced meanwhile,
-	// and a move may be waiting for a transaction that needs the table.
+	// verifyMoveWait limits how long a validation waits for one step of the moves in flight. The table stays fenced
+	// during the wait, and a move may be waiting for a transaction that needs the table.
 	verifyMoveWait = 10 * time.Second
 )
 
@@ -83,18 +83,22 @@ func (d *driver) fence(j *state.SchemaJob) bool {
 	if !d.sendDescriptors("fence", j, slices.Concat(tables, j.Parents), nil) {
 		return false
 	}
-	for j.Backfill {
+	return !j.Backfill || d.awaitState(d.ctx, func() bool { return !d.machine.HasMovesInFlight(j.Base.ID) })
+}
+
+// awaitState waits until the oracle's state satisfies a condition. It returns false if ctx ends first.
+func (d *driver) awaitState(ctx context.Context, satisfied func() bool) bool {
+	for {
 		changed := d.machine.Changed()
-		if !d.machine.HasMovesInFlight(j.Base.ID) {
-			break
+		if satisfied() {
+			return true
 		}
 		select {
 		case <-changed:
-		case <-d.ctx.Done():
+		case <-ctx.Done():
 			return false
 		}
 	}
-	return true
 }
 
 // sendDescriptors installs the descriptors of tables on their partitions, and tells the partitions to drop the tables
@@ -337,17 +341,7 @@ func (d *driver) verify(j *state.SchemaJob, layout object.PartitionID) (failure 
 func (d *driver) awaitBatches(batches []object.LocationVersion, timeout time.Duration) bool {
 	ctx, cancel := context.WithTimeout(d.ctx, timeout)
 	defer cancel()
-	for {
-		changed := d.machine.Changed()
-		if !slices.ContainsFunc(batches, d.machine.BatchInFlight) {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
-	}
+	return d.awaitState(ctx, func() bool { return !slices.ContainsFunc(batches, d.machine.BatchInFlight) })
 }
 
 // findViolation scans each partition of t once for each query in list. Its results are those of verify.
