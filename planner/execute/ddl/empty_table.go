@@ -82,9 +82,7 @@ func foreignKeysMayUseNewIndex(old, wanted *catalog.Table) bool {
 
 // hasNoCommittedRows reports whether t is empty in the latest state, outside the transaction.
 func (dx *executor) hasNoCommittedRows(ctx context.Context, t *catalog.Table) (bool, error) {
-	latest := *dx.Settings
-	latest.MaxStaleness = 0
-	sc := dx.svc.deps.Scans.Open(ctx, stmt.Spec{Settings: &latest, Stats: dx.Stats})
+	sc := dx.svc.deps.Scans.Open(ctx, stmt.Spec{Settings: dx.Settings, Stats: dx.Stats})
 	defer sc.Close()
 	return sc.IsEmpty(ctx, t)
 }

@@ -30,9 +30,7 @@ func (dx *executor) validateExclusion(ctx context.Context, t *catalog.Table, x *
 	if err != nil {
 		return err
 	}
-	latest := *dx.Settings
-	latest.MaxStaleness = 0
-	sub := dx.step(ctx, stmt.Spec{Settings: &latest, Tx: dx.Tx, Stats: dx.Stats})
+	sub := dx.step(ctx, stmt.Spec{Settings: dx.Settings, Tx: dx.Tx, Stats: dx.Stats})
 	defer sub.Close()
 	source, err := sub.scanner.OpenScan(scans.ScanOfColumns(t, x.Reads))
 	if err != nil {

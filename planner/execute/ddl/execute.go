@@ -34,9 +34,9 @@ type executor struct {
 }
 
 // executorOf returns the executor of the statement of wr. It turns stale reads off, because a stale scan has no snapshot, and
-// would miss a row that moves to another partition. Reads in a transaction are never stale.
+// would miss a row that moves to another partition.
 func (svc *Service) executorOf(wr *dml.Writer) *executor {
-	if wr.Tx == nil && wr.Settings.MaxStaleness != 0 {
+	if wr.Settings.MaxStaleness != 0 {
 		latest := *wr.Settings
 		latest.MaxStaleness = 0
 		wr.Settings = &latest
