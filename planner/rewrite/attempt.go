@@ -87,15 +87,9 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 	for _, t := range a.change.currentTables() {
 		locks = append(locks, locking.TableLock{Table: t, Mode: lockmode.AccessExclusive})
 	}
-	// The changes of a failed window are lost. Its error must end the attempt even if it is a deadlock, after which
-	// LockForSchemaChange tries again.
-	var failure error
-	prepare := func() error {
+	prepare := func() error { // any error must end the attempt, because the changes of a failed window are lost
 		defer a.beginPhase("waiting for transactions", 0)
-		if failure == nil {
-			failure = a.catchUp(ctx)
-		}
-		return failure
+		return a.catchUp(ctx)
 	}
 	wait := locking.LockWait{Timeout: a.session.Settings.LockTimeout, Concurrently: true, Meanwhile: prepare, WaitsAs: a.session.Settings.WaitsAs}
 	for last := (lastWindow{limit: batchRows()}); ; {
@@ -105,10 +99,6 @@ func (a *attempt) lockWhenCaughtUp(ctx context.Context) (unlock func(), err erro
 		unlock, err := a.Executor.Transactions().Locks.LockForSchemaChange(ctx, nil, wait, locks, a.change.otherObjects()...)
 		if err != nil {
 			return nil, err
-		}
-		if failure != nil {
-			unlock()
-			return nil, failure
 		}
 		if err = a.briefly(ctx, a.copier.endWindow); err == nil && last.accepts(a.copier.backlog()) {
 			return unlock, nil

@@ -67,10 +67,25 @@ func (mgr *Manager) LockForSchemaChange(ctx context.Context, tl *Tables, wait Lo
 		}
 		return release, err
 	}
+	return retryDeadlocks(ctx, wait, func(ctx context.Context, wait LockWait) (func(), error) {
+		return mgr.lockWithoutTxn(ctx, locks, wanted, wait)
+	})
+}
+
+// retryDeadlocks calls lock again if its wait ends in a deadlock, since a failed attempt holds no locks. An error of
+// wait.Meanwhile is never retried, because the caller's work may be lost.
+func retryDeadlocks(ctx context.Context, wait LockWait, lock func(context.Context, LockWait) (func(), error)) (release func(), err error) {
+	var failure error
+	if work := wait.Meanwhile; work != nil {
+		wait.Meanwhile = func() error {
+			failure = work()
+			return failure
+		}
+	}
 	var loop retry.Loop
-	for { // on a deadlock, release and retry; no work is lost
-		release, err = mgr.lockWithoutTxn(loop.Attempt(ctx), locks, wanted, wait)
-		if !pgerror.HasCode(err, pgerror.DeadlockDetected) || !loop.Retry(ctx, retry.Doubtful) {
+	for {
+		release, err = lock(loop.Attempt(ctx), wait)
+		if failure != nil || !pgerror.HasCode(err, pgerror.DeadlockDetected) || !loop.Retry(ctx, retry.Doubtful) {
 			return release, err
 		}
 	}
