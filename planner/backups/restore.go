@@ -254,14 +254,13 @@ func (r *restoreRun) addPartitions(ctx context.Context) error {
 }
 
 // selectBackup opens the requested backup. Without an ID or a database, it prefers the latest backup of a whole
-// cluster to a later one of a single database. It chooses the backup of a placement group only if that has the given label, and
-// never chooses the backup of another cluster for a restore in place.
+// cluster to a later one of a single database. It chooses the backup of a placement group only if that has the given label.
 func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequest, label string) (*backup.Reader, error) {
 	if req.ID != "" {
 		return dest.Backup(ctx, req.ID)
 	}
 	eligible := func(m *backup.Manifest) bool {
-		return (m.Group == "" || m.Group == label) && (m.Cluster == r.cfg.Cluster || !req.inPlace())
+		return (m.Group == "" || m.Group == label) && r.acceptsCluster(req, m.Cluster)
 	}
 	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool {
 		return eligible(m) && (m.Database == "" || r.namesDatabase(req, m.Database))
@@ -270,6 +269,12 @@ func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination,
 		return dest.Latest(ctx, eligible)
 	}
 	return reader, err
+}
+
+// acceptsCluster reports whether a backup of the given cluster may be chosen for a request that names no backup. A restore in
+// place never chooses the backup of another cluster.
+func (r *restoreRun) acceptsCluster(req RestoreRequest, cluster string) bool {
+	return cluster == r.cfg.Cluster || !req.inPlace()
 }
 
 // namesDatabase reports whether a request asks for the only database of a backup. A placement group is restored from the session's

@@ -48,8 +48,8 @@ func (r *restoreRun) selectPoint(ctx context.Context, dest *backup.Destination, 
 				WithHint("Omit BACKUP, or choose a backup of the whole cluster that was taken while its changes were being archived.")
 		}
 		list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.ID != req.ID })
-	} else if req.inPlace() { // as in selectBackup; unreadable backups stay in the list for errOutsideWindows
-		list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Err == nil && b.Cluster != r.cfg.Cluster })
+	} else { // unreadable backups stay in the list for errOutsideWindows
+		list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Err == nil && !r.acceptsCluster(req, b.Cluster) })
 	}
 	at := *req.AsOf
 	if at == Latest {
