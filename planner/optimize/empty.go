@@ -16,7 +16,7 @@ const maxComparedTerms = 16
 
 // contradictory reports whether one of the terms restricts a column to a value, or to NULL, that fails another term.
 func (p *Planner) contradictory(terms []expr.Expr) bool {
-	return len(terms) > 1 && rejectsNullTest(terms, terms) || p.rejectsFixedValue(terms)
+	return rejectsNullTest(terms, terms) || p.rejectsFixedValue(terms)
 }
 
 // rejectsFixedValue reports whether one of the terms restricts a column to a value that fails another term.
