@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
@@ -281,6 +283,22 @@ func (c *testCluster) leader(not ...object.NodeID) *replica {
 		return false
 	})
 	return found
+}
+
+// beginTransfer transfers the leadership, and waits until the new leader is elected. It may not serve requests yet.
+func (c *testCluster) beginTransfer(from, to *replica) {
+	c.t.Helper()
+	if err := from.group.TransferLeadership(c.t.Context(), to.id); err != nil {
+		c.t.Fatal(err)
+	}
+	poll.Until(c.t, "the election", func() bool { return to.group.raft.State() == raft.Leader })
+}
+
+// transfer transfers the leadership, and waits until the new leader serves requests.
+func (c *testCluster) transfer(from, to *replica) {
+	c.t.Helper()
+	c.beginTransfer(from, to)
+	poll.Until(c.t, "the new leader", to.group.IsLeader)
 }
 
 // add proposes a command on the leader, retrying if the leader changes, and returns the result.

@@ -314,8 +314,8 @@ func (g *RaftGroup) proposeBatch(batch []*proposal) {
 }
 
 // rejectEarlierTerms fails the proposals that were queued in an earlier term, and returns the others. While the state
-// machines are slow, a proposal can stay in the queue until this replica leads again. Another leader may meanwhile have
-// invalidated what its proposer checked, such as row locks.
+// machines are slow, a proposal can stay in the queue until this replica leads again. A leader of a term in between may
+// have invalidated what its proposer checked, such as row locks.
 func (g *RaftGroup) rejectEarlierTerms(batch []*proposal) []*proposal {
 	term, current := g.raft.CurrentTerm(), batch[:0]
 	for _, p := range batch {

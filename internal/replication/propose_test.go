@@ -6,8 +6,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
@@ -81,13 +79,8 @@ func testQueuedCommandsEndWithTheirTerm(t *testing.T) {
 		poll.Until(t, "the commit", func() bool { return leader.group.raft.CommitIndex() >= index })
 	}
 	queued := enqueue("x 10")
-	for _, transfer := range [][2]*replica{{leader, other}, {other, leader}} {
-		from, to := transfer[0], transfer[1]
-		if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
-			t.Fatal(err)
-		}
-		poll.Until(t, "the transfer", func() bool { return to.group.raft.State() == raft.Leader })
-	}
+	c.transfer(leader, other)
+	c.beginTransfer(other, leader) // the stalled state machine cannot catch up
 	resume()
 
 	for _, p := range committed {
@@ -116,13 +109,8 @@ func testCommandsThatAwaitTheClockEndWithTheirTerm(t *testing.T) {
 	})
 	leader, other := c.leader(), c.follower()
 	whileWaiting = func() {
-		for _, transfer := range [][2]*replica{{leader, other}, {other, leader}} {
-			from, to := transfer[0], transfer[1]
-			if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
-				t.Fatal(err)
-			}
-			poll.Until(t, "the transfer", to.group.IsLeader)
-		}
+		c.transfer(leader, other)
+		c.transfer(other, leader)
 	}
 	leader.node.clock.Observe(someTime)
 	if _, err := leader.group.Propose(t.Context(), []byte("x 1")); !errors.As(err, new(*transport.NotLeader)) {

@@ -40,12 +40,6 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 			}
 		}
 	})
-	transfer := func(from, to *replica) {
-		if err := from.group.TransferLeadership(t.Context(), to.id); err != nil {
-			t.Fatal(err)
-		}
-		poll.Until(t, "the leadership transfer", to.group.IsLeader)
-	}
 	c.add("x 1")
 	c.awaitApplied()
 	deposed = c.leader()
@@ -73,7 +67,7 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 	if err := errors.Join(third.group.WaitApplied(t.Context(), index), third.group.DiscardLog(t.Context(), index)); err != nil {
 		t.Fatal(err)
 	}
-	transfer(leader, third)
+	c.transfer(leader, third)
 	time.Sleep(testHeartbeat)
 	c.net.split(deposed.id, false)
 	poll.Until(t, "the state transfer", func() bool { return len(crashed) > 0 })
@@ -83,7 +77,7 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 	c.add("x 1")
 	c.awaitApplied()
 
-	transfer(third, deposed)
+	c.transfer(third, deposed)
 	c.start(lagging.id)
 	c.awaitApplied()
 	if got, err := lagging.machine.read("x"); got != 3 {
@@ -151,13 +145,8 @@ func TestLocalSnapshotDoesNotReplaceNewerOne(t *testing.T) {
 }
 
 func testLocalSnapshotDoesNotReplaceNewerOne(t *testing.T) {
-	c := newTestCluster(t, 3, nil)
-	c.stop("a")
-	c.stop("b")
-	g := c.replicas["c"].group.RaftGroup
-	l := &scriptedLeader{t: t, to: g, from: "a", term: g.raft.CurrentTerm() + 10}
-	l.install(100)
-
+	l := newScriptedLeader(t)
+	g := l.to
 	g.applier.mu.Lock() // stalls the apply goroutine
 	time.AfterFunc(time.Millisecond, g.applier.mu.Unlock)
 	compacted := make(chan error, 1)
