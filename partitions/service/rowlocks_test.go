@@ -43,7 +43,22 @@ func TestLocksOutlastSenderOfCommand(t *testing.T) {
 func testLocksOutlastSender(t *testing.T, body command.Body) {
 	n := NewClusterOf(t, New, 1, 2, nil)[0]
 	Fill(t, n.Client, 1, 1)
-	if isLocked(t, n.Client, 1000, command.ForKeyShare) {
+	k := rpc.NewCommand(1, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0, body)
+	checkLockedWhileInLog(t, n, command.ForKeyShare, func(ctx context.Context) (err error) {
+		if _, prepares := body.(*command.Prepare); prepares {
+			_, err = n.Service.ExecuteSingleEntry(ctx, n.ID, nil, []rpc.Command{k}, false)
+		} else {
+			_, err = n.Service.Execute(ctx, n.ID, k, false)
+		}
+		return err
+	})
+}
+
+// checkLockedWhileInLog calls send, and cancels it while its command is in the log. The command must exclude a lock of the
+// given mode on row 1000 until it is applied, and no longer.
+func checkLockedWhileInLog(t *testing.T, n *Node[*Service], mode command.RowLockMode, send func(context.Context) error) {
+	t.Helper()
+	if isLocked(t, n.Client, 1000, mode) {
 		t.Fatal("the row is locked before the command")
 	}
 	r := Must(n.Service.replica(1))
@@ -54,23 +69,16 @@ func testLocksOutlastSender(t *testing.T, body command.Body) {
 		synctest.Wait()
 		cancel()
 	}()
-	k := rpc.NewCommand(1, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0, body)
-	var err error
-	if _, prepares := body.(*command.Prepare); prepares {
-		_, err = n.Service.ExecuteSingleEntry(ctx, n.ID, nil, []rpc.Command{k}, false)
-	} else {
-		_, err = n.Service.Execute(ctx, n.ID, k, false)
-	}
-	if !errors.Is(err, replication.ErrUndecided) {
+	if err := send(ctx); !errors.Is(err, replication.ErrUndecided) {
 		t.Fatalf("the canceled command returned %v, want %v", err, replication.ErrUndecided)
 	}
-	if !isLocked(t, n.Client, 1000, command.ForKeyShare) {
+	if !isLocked(t, n.Client, 1000, mode) {
 		t.Error("a session has locked the row while the command was in the log")
 	}
 
 	hold.Release(TestContext(t))
 	synctest.Wait()
-	if isLocked(t, n.Client, 1000, command.ForKeyShare) {
+	if isLocked(t, n.Client, 1000, mode) {
 		t.Error("the row is still locked after the command was applied")
 	}
 }
@@ -241,37 +249,18 @@ func TestLocksOutlastOwnerOfCommitWithoutGrant(t *testing.T) {
 func testLocksOutlastOwnerOfCommitWithoutGrant(t *testing.T) {
 	n := NewClusterOf(t, New, 1, 2, nil)[0]
 	Fill(t, n.Client, 1, 1)
-	if isLocked(t, n.Client, 1000, command.ForShare) {
-		t.Fatal("the row is locked before the command")
-	}
-	r := Must(n.Service.replica(1))
-	hold := Must(r.group.Hold(TestContext(t), replication.MaxHoldDuration, func() error { return nil })) // like a slow disk
-
-	ctx, cancel := context.WithCancel(TestContext(t))
-	go func() {
-		synctest.Wait()
-		cancel()
-	}()
 	owner := n.Client.NewTransaction()
 	k := rpc.NewCommand(1, object.CommandID{Node: "gone", Incarnation: 1, Sequence: 1}, 0, &command.Prepare{
 		Transaction: n.Client.Active.NextID(), Participants: []object.PartitionID{1}, Owner: owner,
 		Part: command.TransactionPart{Writes: []*command.Write{AddTo(1000, 1)}},
 	})
-	if _, err := n.Service.Execute(ctx, n.ID, k, false); !errors.Is(err, replication.ErrUndecided) {
-		t.Fatalf("the canceled command returned %v, want %v", err, replication.ErrUndecided)
-	}
-	if err := n.Service.Unlock(TestContext(t), 1, owner, nil); err != nil {
-		t.Fatal(err)
-	}
-	if !isLocked(t, n.Client, 1000, command.ForShare) {
-		t.Error("a session has locked the row while the command was in the log")
-	}
-
-	hold.Release(TestContext(t))
-	synctest.Wait()
-	if isLocked(t, n.Client, 1000, command.ForShare) {
-		t.Error("the row is still locked after the command was applied")
-	}
+	checkLockedWhileInLog(t, n, command.ForShare, func(ctx context.Context) error {
+		_, err := n.Service.Execute(ctx, n.ID, k, false)
+		if err := n.Service.Unlock(TestContext(t), 1, owner, nil); err != nil {
+			t.Fatal(err)
+		}
+		return err
+	})
 	if got := ValueOf(t, n.Client, 1, 1000); got != 1 {
 		t.Errorf("n is %d after the command, want 1", got)
 	}
