@@ -298,12 +298,15 @@ func (m *dateTimeParts) number(field string) (n int64, width int, ok bool) {
 	return m.calendarNumber(field)
 }
 
-// intervalDay returns the day number that results from treating the fields of an interval as a date.
+// intervalDay returns the day number that results from treating the fields of an interval as a date. Like
+// PostgreSQL, it applies the formula for Julian days, in which a year begins in March, also to negative fields.
 func intervalDay(year, month, day int) int64 {
-	if month <= 0 {
-		year, month = year-1, month+12
+	y, sinceMarch := int64(year)+4800, int64(month)-3
+	if sinceMarch < 0 {
+		y, sinceMarch = y-1, sinceMarch+12
 	}
-	return datum.DaysOf(year, month, day)
+	monthDays := (153*(sinceMarch+5)+2)/5 - 153 // five months have 153 days; sinceMarch can still be -2
+	return 365*y + y/4 - y/100 + y/400 + monthDays + int64(day) - 32045 - timefn.JulianDay2000
 }
 
 // calendarNumber is like number for fields that are derived from the date, such as the week.
