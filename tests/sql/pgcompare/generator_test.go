@@ -311,8 +311,8 @@ func (g *generator) aggregate(k byte, all, scope []genTable, depth int) *sqlNode
 		return row(word("max(%s) FILTER (WHERE ", g.column(k, scope)), g.condition(scope, 0), word(")"))
 	case k == 'i' && g.IntN(2) == 0:
 		return word("CAST(count(%s) AS int)", []string{"*", g.column('i', scope), "DISTINCT " + g.column('t', scope)}[g.IntN(3)])
-	case k == 'n' && g.IntN(2) == 0:
-		return word("sum(%s)", g.column('n', scope))
+	case k == 'n' && g.IntN(2) == 0: // 0.5 + 0.5 must not give 1.0; see constant
+		return word("trim_scale(sum(%s))", g.column('n', scope))
 	}
 	return word("%s(%s)", []string{"min", "max"}[g.IntN(2)], g.column(k, scope))
 }
