@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -79,11 +80,11 @@ type Config struct {
 	// Rows returns a table's estimated row count, which is used for join planning. If Rows is nil, no counts are
 	// known.
 	Rows func(*catalog.Table) (rows int64, known bool)
-	// Statistics, Peek, Values and Disabled are passed on to optimize.Planner.
+	// Statistics, Peek, Values and Rules are passed on to optimize.Planner.
 	Statistics func(*catalog.Table) *statistics.Table
 	Peek       func(*expr.Param) (datum.Datum, bool)
 	Values     []datum.Datum
-	Disabled   optimize.DisabledJoins
+	Rules      rule.Set
 	// StatisticsVersion identifies the statistics in use. It is recorded in the plans that depend on them.
 	StatisticsVersion uint64
 	// Parse parses SQL text stored in the catalog: view queries, and row security policy conditions that contain
@@ -187,7 +188,7 @@ func New(ctx context.Context, c Config) *Binder {
 		builder: builder, optimizer: optimizer}
 	*builder = planBuilder{ctx: ctx, budget: budget, collations: &exprs.collations, folder: expr.ConstantFolder{Interrupt: ctx}}
 	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
-		Disabled: c.Disabled, Grow: budget.reserveNodes, UsesFollowedKeys: true}
+		Rules: c.Rules, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
 	if c.Session != nil {
 		optimizer.Now = c.Session.Clock

@@ -6,14 +6,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
-// DisabledJoins selects join methods to avoid, like PostgreSQL's settings enable_hashjoin, enable_mergejoin and
-// enable_nestloop. A lookup join counts as a nested loop.
-type DisabledJoins struct{ HashJoin, MergeJoin, NestedLoop bool }
-
 // nestedLoopOnly reports whether joins must use lookups or pairwise comparison regardless of cost.
-func (d DisabledJoins) nestedLoopOnly() bool { return d.HashJoin && d.MergeJoin && !d.NestedLoop }
+func (p *Planner) nestedLoopOnly() bool {
+	return !p.Rules.Enabled(rule.HashJoin) && !p.Rules.Enabled(rule.MergeJoin)
+}
 
 // applyParams pairs an Apply stage with the parameters that its bindings set.
 type applyParams struct {
@@ -75,7 +74,7 @@ func (j *joinPlanner) allRowsMatchAlike(n joinNode, left relationSet, on []condi
 func (j *joinPlanner) tryLookUpJoins(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (found *subplan, err error) {
 	switch n := n.(type) {
 	case *relationLeaf:
-		if t, ok := n.rel.(*logical.Table); kind == plan.FullJoin || j.planner.Disabled.NestedLoop && (!ok || t.Lock == nil) {
+		if t, ok := n.rel.(*logical.Table); kind == plan.FullJoin || !j.planner.Rules.Enabled(rule.NestedLoop) && (!ok || t.Lock == nil) {
 			return nil, nil
 		}
 		if found, err = j.lookUpJoin(kind, left, n, on); found == nil && err == nil {
@@ -198,7 +197,7 @@ func (j *joinPlanner) hashJoin(kind plan.JoinKind, left, right, both *subplan, o
 			return nil, nil, err
 		}
 		l, r := j.equalSides(c, left.relations, right.relations)
-		if l == nil || j.planner.Disabled.nestedLoopOnly() {
+		if l == nil || j.planner.nestedLoopOnly() {
 			rest = append(rest, c)
 			continue
 		}
@@ -219,12 +218,12 @@ func (j *joinPlanner) hashJoin(kind plan.JoinKind, left, right, both *subplan, o
 // uncorrelatedJoin joins two subplans that do not refer to each other's rows.
 func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *subplan, on []condition) (*plan.Join, error) {
 	s, keys, err := j.hashJoin(kind, left, right, both, on)
-	if err != nil || len(keys) == 0 || j.leads(left.relations) && !j.planner.Disabled.HashJoin {
+	rules := j.planner.Rules
+	if err != nil || len(keys) == 0 || j.leads(left.relations) && rules.Enabled(rule.HashJoin) {
 		return s, err
 	}
-	off := j.planner.Disabled
-	mayMerge := kind != plan.FullJoin && !off.MergeJoin
-	if mayMerge && off.HashJoin && (mergeScans(s) || mergeSorted(s)) {
+	mayMerge := kind != plan.FullJoin && rules.Enabled(rule.MergeJoin)
+	if mayMerge && !rules.Enabled(rule.HashJoin) && (mergeScans(s) || mergeSorted(s)) {
 		return s, nil
 	}
 	var filter *bloomCandidate

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // lookUpJoinParams pairs a lookup join with the parameters that hold the arrays of left-side keys.
@@ -189,7 +190,7 @@ func (p *Planner) runsSubqueryByRow(x expr.Expr) (found bool) {
 
 // preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
 func (p *Planner) preferLookUps(lookups, all float64) bool {
-	return lookups < all || p.Disabled.nestedLoopOnly()
+	return lookups < all || p.nestedLoopOnly()
 }
 
 func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*subplan, error) {
@@ -338,7 +339,7 @@ func (j *joinPlanner) joinBatches(kind plan.JoinKind, left, right *subplan, l *r
 // fullScanFallback returns the plan that a lookup join switches to if the left side has far more rows than
 // estimated. It returns nil if the join must not switch.
 func (j *joinPlanner) fullScanFallback(l *relationLeaf, t *logical.Table) (*plan.FullScanFallback, error) {
-	if t.Lock != nil || j.planner.Disabled.HashJoin {
+	if t.Lock != nil || !j.planner.Rules.Enabled(rule.HashJoin) {
 		return nil, nil
 	}
 	all := *l

@@ -1,7 +1,6 @@
 package optimize_test
 
 import (
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -12,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
-	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -20,7 +19,7 @@ import (
 //
 //	ddl      applies schema changes and prints only errors
 //	analyze  gives tables row counts and statistics; see analyze
-//	plan     prints plans; the argument disable=(hash, merge, loop) discourages join methods
+//	plan     prints plans; the argument disable=(HashJoin, MergeJoin) disables rules
 func TestGolden(t *testing.T) {
 	bindtest.RunScripts(t, "testdata", func(t *testing.T) bindtest.Runner {
 		c, stats := bindtest.NewCatalog(), map[string]*statistics.Table{}
@@ -42,10 +41,11 @@ func TestGolden(t *testing.T) {
 				words := strings.Fields(line)
 				stats[words[0]], err = analyze(c.Snapshot.Relation("public", words[0]), words[1], words[2:])
 			case "plan":
-				var methods []string
-				d.MaybeScanArgs(t, "disable", &methods)
-				off := func(method string) bool { return slices.Contains(methods, method) }
-				c.Base.Disabled = optimize.DisabledJoins{HashJoin: off("hash"), MergeJoin: off("merge"), NestedLoop: off("loop")}
+				var names []string
+				d.MaybeScanArgs(t, "disable", &names)
+				if c.Base.Rules, err = rule.ParseDisabled(strings.Join(names, ",")); err != nil {
+					return nil, err
+				}
 				lines, err = c.Run(line, nil)
 			default:
 				d.Fatalf(t, "unknown command %q", d.Cmd)

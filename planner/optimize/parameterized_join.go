@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A parameterized join passes the values of its outer (left) side to its inner (right) side as parameters. The inner
@@ -79,7 +80,7 @@ type pathKey struct {
 func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner joinNode, on []condition) ([]parameterizedPath, error) {
 	p, table := j.planner, tableOf(inner)
 	switch {
-	case kind == plan.FullJoin, p.Disabled.NestedLoop, isCatalogLeaf(inner), table == nil && (p.planningFallback || !p.mayTryPlans()):
+	case kind == plan.FullJoin, !p.Rules.Enabled(rule.NestedLoop), isCatalogLeaf(inner), table == nil && (p.planningFallback || !p.mayTryPlans()):
 		return nil, nil
 	case len(on) > maxParameterizedConditions:
 		return nil, nil
@@ -309,7 +310,7 @@ func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, 
 		return nil, err
 	}
 	var fallback *plan.FullScanFallback
-	if t := tableOf(inner); !p.Disabled.HashJoin && path.whole.largest != nil && (path.batched < 0 || t == nil || t.Lock == nil) {
+	if t := tableOf(inner); p.Rules.Enabled(rule.HashJoin) && path.whole.largest != nil && (path.batched < 0 || t == nil || t.Lock == nil) {
 		whole, err := j.planWhole(inner)
 		if err != nil {
 			return nil, err

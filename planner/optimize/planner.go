@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -29,8 +30,8 @@ type Planner struct {
 	Assumptions []plan.Assumption
 	// NeedsValues is set if the generic plan cannot be executed. See plan.Plan.NeedsValues.
 	NeedsValues bool
-	// Disabled lists the join methods to use only if no other method applies.
-	Disabled DisabledJoins
+	// Rules says which optimizations may be used.
+	Rules rule.Set
 	// UsesFollowedKeys lets access paths assume that each row of a following table is in its parent's placement group. That is
 	// true between statements, but not while a statement enforces its constraints.
 	UsesFollowedKeys bool

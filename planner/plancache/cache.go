@@ -9,17 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Settings holds the settings that a plan depends on. They affect literal parsing, name resolution and the
-// choice of join methods.
+// choice of optimizations.
 type Settings struct {
 	Format   string // result of datum.Format.Encode
 	Database string
 	Path     string // the schemas of the search path, encoded
-	Disabled optimize.DisabledJoins
+	Rules    rule.Set
 	Replica  bool // see bind.Config.Replica
 	Tenant   plan.TenantScope
 }

@@ -247,7 +247,7 @@ func (pl *Planner) BindConfig(ctx context.Context, st *prepared.Statement, snap 
 		Database: pl.Conn.Database, InitialDatabase: pl.InitialDatabase,
 		User: pl.Identity.CurrentUser(), SessionUser: pl.Identity.SessionUser(), Role: pl.Identity.Role(),
 		SearchPath: pl.Names.Path.Schemas, CreationSchema: pl.Names.Path.Target, TempSchema: pl.Names.TempSchema,
-		Format: derived.Format, Disabled: derived.Plan.Disabled, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
+		Format: derived.Format, Rules: derived.Plan.Rules, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
 		Tenant: derived.Plan.Tenant, Parse: dialect.Parse, ParseSetting: pl.Settings.ParseStored, Session: pl.Functions,
 		Notice: derived.Execution.Notice, Reserve: pl.Frame.Reserve, TimeSlices: pl.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.Frame.PlanGrowthMemory.Add(ctx, bytes) },

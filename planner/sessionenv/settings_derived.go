@@ -11,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/settings"
@@ -80,7 +79,8 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 		NoRowSecurity:   get("row_security") == "off",
 		Plan:            plancache.Settings{Format: f.Encode(zone), Database: ss.Conn.Database},
 	}
-	n.Plan.Disabled = optimize.DisabledJoins{HashJoin: get("enable_hashjoin") == "off", MergeJoin: get("enable_mergejoin") == "off", NestedLoop: get("enable_nestloop") == "off"}
+	n.Plan.Rules = ss.rules()
+	x.Rules = n.Plan.Rules
 	if get(plan.TenantSetting) != "" {
 		n.Plan.Tenant = plan.TenantScope{Confined: true, Groups: get(plan.TenantGroupsSetting)}
 	}
@@ -98,7 +98,6 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	n.Plan.Replica = x.NoTriggers
 	n.ConfineCode = get(settings.ConfineCode) == "on" && ss.Identity.LoginIsSuperuser()
 	x.Delegation = delegationModes[get("ssmr.delegation")]
-	x.NoDirect = get("ssmr.direct_execution") == "off"
 	x.OrderedSequences = get("ssmr.ordered_sequences") == "on"
 	if get("ssmr.read_consistency") == "stale" {
 		x.MaxStaleness = milliseconds("ssmr.max_staleness")

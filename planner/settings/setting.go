@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/quantity"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
@@ -200,7 +201,13 @@ func index(list []Setting) map[string]*Setting {
 }
 
 // ByKey returns the parameter with the given lower-case name, or nil if it is unknown.
-func ByKey(key string) *Setting { return byKey[key] }
+func ByKey(key string) *Setting {
+	s := byKey[key]
+	if s == nil && rule.TestBuild() {
+		return testBuildSettings[key]
+	}
+	return s
+}
 
 // All lists all known parameters, sorted by name.
 var All = slices.SortedFunc(maps.Values(byKey), func(a, b *Setting) int { return strings.Compare(a.Key, b.Key) })
@@ -215,7 +222,7 @@ func Find(name string) (*Setting, string) {
 	if alias, ok := aliases[name]; ok {
 		name = alias
 	}
-	return byKey[name], name
+	return ByKey(name), name
 }
 
 // IsCustom reports whether name is valid for a custom parameter, which requires two or more identifiers separated

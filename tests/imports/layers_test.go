@@ -16,7 +16,7 @@ var layers = map[string][][]string{
 		{""},
 	},
 	"planner": {
-		{"ast", "checked", "counters", "statistics", "subtable", "usage"},
+		{"ast", "checked", "counters", "rule", "statistics", "subtable", "usage"},
 		{"dialect", "copydata"},
 		{"plan", "routine"},
 		{"logical", "pgcatalog", "plpgsql", "sqlroutine"},

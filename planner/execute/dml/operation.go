@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // writeOperation is an atomic write to one table, addressed by object ids (Tracker.Items) or by key ranges. It
@@ -70,7 +71,7 @@ func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Tab
 	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
 	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
 	w.replaced = 0
-	w.evaluation.direct = !wr.Settings.NoDirect
+	w.evaluation.direct = wr.Settings.Rules.Enabled(rule.DirectExecution)
 	if wr.Scanner.ChecksConcurrentUpdates(t) && wr.Catalog().Tables.Get(t.ID) != nil { // an index entry changes only with its row
 		w.snapshot.scanner = &wr.Scanner
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Runtime is the state that all operators of one execution share. It is not safe for concurrent use.
@@ -33,6 +34,8 @@ type Runtime struct {
 	Watch func(plan.Stage, Rows) Rows
 	// Plan supplies the subqueries and shared stages.
 	Plan *plan.Plan
+	// Rules says which optimizations the operators may use.
+	Rules rule.Set
 	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
 	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // errDeclined means that a direct read must be repeated by the general path. See "Direct execution" in ../DESIGN.md.
@@ -40,7 +41,7 @@ func (r *directRead) free() {
 
 // mayReadDirectly reports whether direct reads of t's latest state suit the statement. They record no read set.
 func (sc *Scanner) mayReadDirectly(t *catalog.Table) bool {
-	return !sc.Settings.NoDirect && !sc.Tx.ValidatesReads() && !t.Placement.Replicated && !t.ID.HoldsCopies()
+	return sc.Settings.Rules.Enabled(rule.DirectExecution) && !sc.Tx.ValidatesReads() && !t.Placement.Replicated && !t.ID.HoldsCopies()
 }
 
 // run locks an object, unless mode is 0, and reads the given columns. The transaction may hold the lock even after errDeclined.
@@ -82,6 +83,7 @@ func (r *directRead) run(ctx context.Context, sc *Scanner, t *catalog.Table, id 
 
 // record adds a read whose result is used to the statistics and the workload sample. program is its pushed-down expression.
 func (r *directRead) record(sc *Scanner, program []byte) {
+	rule.DirectExecution.Record()
 	it := &r.item[0]
 	sc.Stats.RecordRound(r.table, r.item[:], []routing.Batch{routing.FirstItemBatch(it.Partition)})
 	if r.Found {

@@ -20,6 +20,7 @@ import (
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -115,8 +116,8 @@ type Settings struct {
 	// WaitsAs tells the deadlock detector which transaction stands for a session that has none, and so holds its advisory
 	// locks. The zero ID ends that. It may be nil.
 	WaitsAs func(object.TransactionID)
-	// NoDirect turns off direct execution, which ../DESIGN.md describes.
-	NoDirect bool
+	// Rules says which optimizations the executor may use.
+	Rules rule.Set
 	// Delegation says whether the statement may run on another node. Unless it is Off, Describe and Session are required.
 	Delegation delegation.Mode
 	// Describe completes the description of the starting statement, or of COMMIT if there is none. The caller sets Params.
