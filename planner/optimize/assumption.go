@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -32,11 +33,12 @@ func (p *Planner) decide(cond expr.Expr) plan.Outcome {
 	if i := slices.IndexFunc(p.Assumptions, func(a plan.Assumption) bool { return expr.Same(a.Cond, cond) }); i >= 0 {
 		return p.Assumptions[i].Outcome
 	}
-	if len(p.Assumptions) == maxAssumptions {
+	if len(p.Assumptions) == maxAssumptions || !p.Rules.Enabled(rule.PlanVariant) {
 		return plan.Undecided
 	}
 	a := plan.Assumption{Cond: cond}
 	if p.Values != nil {
+		rule.PlanVariant.Record()
 		a.Outcome = plan.OutcomeOf(cond, p.Values)
 	}
 	p.Assumptions = append(p.Assumptions, a)
@@ -98,20 +100,38 @@ func (p *Planner) decideOperator(x expr.Expr, op string, value *expr.Const) plan
 // simplifyCondition folds a condition that filters rows, and removes the parts that the parameter values rule out. The
 // result may be false where the condition is NULL, and the reverse.
 func (p *Planner) simplifyCondition(x expr.Expr) (expr.Expr, error) {
-	x, err := p.chooseBranches(x)
+	x, err := p.rewriteBy(rule.DecideCondition, x, p.decideCondition)
 	if err == nil {
-		x, err = p.decideTerms(x, false)
+		x, err = p.Folder.Fold(x)
 	}
 	if err == nil {
-		x, err = p.foldAndNormalize(x)
+		x, err = p.rewriteBy(rule.NormalizeCondition, x, p.normalize)
 	}
 	if err == nil {
-		x, err = p.expandRowKeys(x)
+		x, err = p.rewriteBy(rule.ExpandRowKey, x, p.expandRowKeys)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return p.Folder.Fold(x)
+}
+
+// rewriteBy applies a rewrite to x if its rule is enabled.
+func (p *Planner) rewriteBy(r rule.Rule, x expr.Expr, rewrite func(expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
+	if !p.Rules.Enabled(r) {
+		return x, nil
+	}
+	out, err := rewrite(x)
+	r.RecordIf(out != x)
+	return out, err
+}
+
+func (p *Planner) decideCondition(x expr.Expr) (expr.Expr, error) {
+	x, err := p.chooseBranches(x)
+	if err != nil {
+		return nil, err
+	}
+	return p.decideTerms(x, false)
 }
 
 // decideTerms replaces the decidable terms of a condition with constants. negated is true below an odd number of NOTs,
@@ -336,7 +356,7 @@ func (p *Planner) chooseNotNull(args []expr.Expr) expr.Expr {
 // chooseSortKeys returns q with the sort keys that the parameter values select, as in ORDER BY CASE WHEN $1 THEN a END.
 func (p *Planner) chooseSortKeys(q *logical.Select) (*logical.Select, error) {
 	computed := func(k logical.SortKey) bool { _, plain := k.Expr.(*expr.Column); return k.Expr != nil && !plain }
-	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, computed) {
+	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, computed) || !p.Rules.Enabled(rule.DecideCondition) {
 		return q, nil
 	}
 	out := *q

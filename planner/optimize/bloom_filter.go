@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 const (
@@ -18,6 +19,8 @@ const (
 	// maxBloomMatchFraction is the largest fraction of left rows that may match for a filter to be worthwhile.
 	maxBloomMatchFraction = 0.5
 )
+
+func (p *Planner) minBloomRows() float64 { return rule.Threshold(p.Rules, minBloomRows, 1.0) }
 
 // filterableScan is a scan that supplies columns of a joined relation, and to which a join can add a Bloom filter.
 type filterableScan struct {
@@ -100,6 +103,10 @@ type bloomCandidate struct {
 
 // bestFilter returns the semi-join filter that discards the most left rows, or nil if none is worthwhile.
 func (j *joinPlanner) bestFilter(keys []joinKey, left, right *subplan) (best *bloomCandidate) {
+	if !j.planner.Rules.Enabled(rule.BloomFilter) {
+		return nil
+	}
+	speculativeRows := rule.Threshold(j.planner.Rules, minSpeculativeBloomRows, 10.0)
 	for i, key := range keys {
 		column := underlyingColumn(key.left)
 		if column == nil { // an expression could fail, or be non-NULL for an outer join's NULLs
@@ -114,7 +121,7 @@ func (j *joinPlanner) bestFilter(keys []joinKey, left, right *subplan) (best *bl
 		}
 		f := &bloomCandidate{key: i, from: left.filterable[at], maxRightRows: min(maxBloomMatchFraction/j.joinSelectivity([]condition{key.cond}), expr.MaxBloomValues)}
 		f.likelyUseful = right.rows < f.maxRightRows
-		if (f.likelyUseful && f.from.rows >= minBloomRows || f.from.rows >= minSpeculativeBloomRows) && (best == nil || f.maxRightRows > best.maxRightRows) {
+		if (f.likelyUseful && f.from.rows >= j.planner.minBloomRows() || f.from.rows >= speculativeRows) && (best == nil || f.maxRightRows > best.maxRightRows) {
 			best = f
 		}
 	}

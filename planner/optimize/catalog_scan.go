@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // catalogOf returns the relation of pg_catalog or information_schema that r reads, or nil if r is something else.
@@ -81,6 +82,9 @@ func (j *joinPlanner) planCatalogScan(p *subplan, l *relationLeaf, conds []condi
 			known, _ = splitCorrelated(conds)
 		}
 		lookup = j.findCatalogLookUp(l, known)
+	}
+	if lookup != nil && !j.planner.Rules.Apply(rule.CatalogLookup) {
+		lookup = nil
 	}
 	for _, keys := range lookup {
 		var own []plan.RowKey

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // planColocated plans a query whose tables share placement groups (catalog.PlacementGroup) and are joined on the group
@@ -17,7 +18,7 @@ import (
 // this way, or if the query needs work that partitions cannot do.
 func (j *joinPlanner) planColocated(n joinNode, q *logical.Select) (*pushedJoin, error) {
 	c := &colocatedJoin{joinPlanner: j}
-	if hasCoordinatorExpr(q) || hasSubqueryOrCoordinatorExpr(q) || !c.add(n) || len(c.tables) < 2 {
+	if !j.planner.Rules.Enabled(rule.ColocatedJoin) || hasCoordinatorExpr(q) || hasSubqueryOrCoordinatorExpr(q) || !c.add(n) || len(c.tables) < 2 {
 		return nil, nil
 	}
 	q, err := q.RenumberColumns(c.planner.Folder.Interrupt, c.position)

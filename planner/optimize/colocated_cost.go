@@ -38,7 +38,7 @@ func (j *joinPlanner) planJoins(tree joinNode, q *logical.Select) (plan.Stage, e
 		return nil, err
 	}
 	p.UsesStatistics = true
-	if ordinary := (costModel{planner: p, countsRows: true}).of(separate); pushed.rowsRead > pushdownFactor*ordinary.total()+pushdownSlack {
+	if ordinary := (costModel{planner: p, countsRows: true}).of(separate); p.distortCost(pushed.rowsRead) > pushdownFactor*ordinary.total()+pushdownSlack {
 		return separate, nil
 	}
 	p.Programs = append(p.Programs, &pushed.scan.Program)

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A relation that the coordinator computes, such as a WITH query, has no index. If it is searched once for each row of
@@ -142,7 +143,7 @@ func (j *joinPlanner) materialize(p *subplan, l *relationLeaf, conds []condition
 		return nil
 	}
 	lookup := j.findRowLookUp(l, conds, isCorrelatedKey)
-	if lookup == nil || !j.isInvariantLeaf(l) {
+	if lookup == nil || !j.isInvariantLeaf(l) || !j.planner.Rules.Apply(rule.Materialize) {
 		return nil
 	}
 	for i, keys := range lookup {
@@ -166,7 +167,7 @@ func (j *joinPlanner) materialize(p *subplan, l *relationLeaf, conds []condition
 // computedLookUpJoin plans a join that searches a computed relation once for each left row. It returns nil if a hash join
 // is better or no join condition is a key.
 func (j *joinPlanner) computedLookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
-	if !j.searchesComputedRows(l, left.relations, on) {
+	if !j.searchesComputedRows(l, left.relations, on) || !j.planner.Rules.Apply(rule.ComputedLookupJoin) {
 		return nil, nil
 	}
 	params := map[logical.ColumnID]*expr.Param{}

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A correlated subquery in an expression, such as (SELECT count(*) FROM t WHERE t.a = b), would run once per row.
@@ -93,6 +94,9 @@ func (r *decorrelator) replaceSubqueries(x expr.Expr) (expr.Expr, error) {
 // canDecorrelate reports whether joinSubquery can turn x into a join. groups is the aggregated relation to join
 // with, or nil for a join on a unique key.
 func (p *Planner) canDecorrelate(x *expr.Subquery) (groups *groupedSubquery, ok bool, err error) {
+	if !p.Rules.Enabled(rule.Decorrelate) {
+		return nil, false, nil
+	}
 	e := p.subqueries[x.Number]
 	if e.Repeated || !slices.ContainsFunc(x.Args, expr.HasColumns) || len(x.Args) != len(e.Params) || !p.Repeatable(e.Query) {
 		return nil, false, nil
@@ -135,6 +139,7 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	rule.Decorrelate.Record()
 	e.Joined = true
 	r.joins++
 	return r.resolve(value)
@@ -239,6 +244,9 @@ func (j *joinPlanner) joinByGroup(tree joinNode, groups *groupedSubquery) (joinN
 // decorrelateLateral turns a LATERAL subquery that returns one row of aggregates per left row into a join with
 // grouped rows. It returns nil if the subquery must run once per row.
 func (j *joinPlanner) decorrelateLateral(r *logical.Join, left joinNode) (joinNode, error) {
+	if !j.planner.Rules.Enabled(rule.DecorrelateLateral) {
+		return nil, nil
+	}
 	s, ok := r.Right.(*logical.Subquery)
 	if !ok || r.Kind != plan.InnerJoin && r.Kind != plan.LeftJoin || len(s.Params) == 0 || !s.Query.Grouped || r.On != nil && !alwaysTrue(r.On) || !j.planner.Repeatable(s.Query) {
 		return nil, nil
@@ -251,6 +259,7 @@ func (j *joinPlanner) decorrelateLateral(r *logical.Join, left joinNode) (joinNo
 	if groups == nil || err != nil {
 		return nil, err
 	}
+	rule.DecorrelateLateral.Record()
 	for i, p := range s.Params {
 		if j.params[p], err = j.resolve(s.Args[i]); err != nil {
 			return nil, err
@@ -361,7 +370,7 @@ func (j *joinPlanner) lateConditions(conds []condition) (rest, late []condition)
 // simplifyExists removes a LIMIT that cannot affect whether q returns a row. Frameworks often write LIMIT 1 inside
 // EXISTS.
 func (p *Planner) simplifyExists(q *logical.Select) *logical.Select {
-	if q.Limit == nil || q.Limit.Offset != nil || len(q.On) > 0 {
+	if q.Limit == nil || q.Limit.Offset != nil || len(q.On) > 0 || !p.Rules.Enabled(rule.SimplifyExists) {
 		return q
 	}
 	x, err := p.Folder.Fold(q.Limit.Count)

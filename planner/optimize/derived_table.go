@@ -5,6 +5,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // planDerivedTable plans a subquery in FROM separately. It pushes conditions into the subquery if possible, and
@@ -26,7 +27,7 @@ func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (pla
 	if goal != nil && p.isMergeable(r) {
 		return p.mergeUnion(r, goal.Order, goal)
 	}
-	if order := sequentialOrder(r); order != nil {
+	if order := sequentialOrder(r); order != nil && p.Rules.Enabled(rule.MergeUnion) {
 		return p.mergeUnion(r, order, nil)
 	}
 	left, err := p.Query(r.Left)
@@ -44,7 +45,7 @@ func (p *Planner) setOperation(r *logical.SetOperation, goal *logical.Goal) (pla
 // rule, and also inlines a correlated query unless it is scoped, because its result depends on the outer row.
 func (p *Planner) shouldInlineCTE(w *logical.CTE) bool {
 	wanted := w.Hint == ast.MaterializedNever || w.Hint == ast.MaterializedDefault && w.References <= 1
-	return !w.Scoped && (w.Correlated || wanted && !w.Volatile)
+	return !w.Scoped && (w.Correlated || wanted && !w.Volatile && p.Rules.Apply(rule.InlineCTE))
 }
 
 // planCTEReference plans a reference to a WITH query.

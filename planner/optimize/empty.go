@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A relation is known to be empty if its conditions contradict each other. A join that needs its rows then reads none of
@@ -83,10 +84,14 @@ func (p *Planner) isRuledOut(cond expr.Expr) bool {
 // markEmptyLeaves adds the condition false to each relation of n whose conditions no row can satisfy. required lists the join
 // conditions that the rows of n must satisfy to have any effect.
 func (j *joinPlanner) markEmptyLeaves(n joinNode, required []expr.Expr) error {
+	if !j.planner.Rules.Enabled(rule.DetectContradiction) {
+		return nil
+	}
 	p := j.planner
 	switch n := n.(type) {
 	case *relationLeaf:
 		if terms := exprsOf(n.conds); p.contradictory(terms) || p.contradictsOutput(n.rel, terms) || rejectsNullTest(required, terms) {
+			rule.DetectContradiction.Record()
 			n.conds = append(n.conds, j.condition(expr.NewBool(false)))
 		}
 	case *innerJoin:
@@ -182,7 +187,7 @@ func (p *subplan) skipIfEmpty() {
 	}
 	switch below.(type) {
 	case *plan.Join, *plan.Apply:
-		if isEmpty(below) {
+		if isEmpty(below) && p.planner.Rules.Apply(rule.DetectContradiction) {
 			p.stage = &plan.Filter{Input: p.stage, Cond: expr.NewBool(false), OneTime: true}
 		}
 	}

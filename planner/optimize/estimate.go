@@ -37,10 +37,7 @@ const (
 
 // tableRows estimates the number of rows in a table.
 func (p *Planner) tableRows(t *catalog.Table) float64 {
-	rows, known := int64(0), false
-	if p.Rows != nil {
-		rows, known = p.Rows(t)
-	}
+	rows, known := p.reportedRows(t)
 	if !known {
 		return minTableRows
 	}
@@ -83,7 +80,7 @@ func lockedReadCost(rows float64) float64 { return (rows/2 + min(rows, 1000)) * 
 
 // statistics returns the statistics of a table, or nil if there are none.
 func (p *Planner) statistics(t *catalog.Table) *statistics.Table {
-	if p.Statistics == nil {
+	if p.Statistics == nil || p.hidesStatistics(t) {
 		return nil
 	}
 	return p.Statistics(t)
@@ -231,10 +228,10 @@ func (j *joinPlanner) assumeSelectiveKeys() {
 // the lookups then give way to a full scan. The result is 1 for other tables, and if the query reads no large table.
 func (j *joinPlanner) reportedShare(t *logical.Table) float64 {
 	p := j.planner
-	if t == nil || p.Rows == nil || len(j.leaves) < 2 || p.statistics(t.Table) != nil {
+	if t == nil || len(j.leaves) < 2 || p.statistics(t.Table) != nil {
 		return 1
 	}
-	rows, known := p.Rows(t.Table)
+	rows, known := p.reportedRows(t.Table)
 	if !known || rows == 0 || rows >= minTableRows { // a table that was just loaded may be reported as empty
 		return 1
 	}
@@ -249,7 +246,7 @@ func (j *joinPlanner) reportedShare(t *logical.Table) float64 {
 func (p *Planner) readsLargeTable(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Table:
-		rows, known := p.Rows(r.Table)
+		rows, known := p.reportedRows(r.Table)
 		return known && (rows >= minTableRows || rows >= defaultRelationRows && p.statistics(r.Table) != nil)
 	case *logical.Join:
 		return p.readsLargeTable(r.Left) || p.readsLargeTable(r.Right)
@@ -440,7 +437,7 @@ func (j *joinPlanner) joinSelectivity(on []condition) float64 {
 	for _, e := range equal {
 		selectivity *= j.equalityJoinSelectivity(e)
 	}
-	return selectivity * j.otherJoinSelectivity(others)
+	return j.planner.distortShare(selectivity * j.otherJoinSelectivity(others))
 }
 
 // columnEquality holds equalities between the columns of two relations. The relation with the lower number is on

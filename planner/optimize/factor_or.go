@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // maxFactoredArgs is the maximum number of OR branches, and of terms per branch, that are compared with each other.
@@ -11,7 +12,7 @@ const maxFactoredArgs = 32
 
 // factorOr extracts the terms that all branches of an OR share, and returns the resulting conjuncts. For example, a
 // AND b OR a AND c becomes a AND (b OR c).
-func factorOr(x expr.Expr) ([]expr.Expr, error) {
+func (p *Planner) factorOr(x expr.Expr) ([]expr.Expr, error) {
 	or, ok := x.(*expr.Or)
 	if !ok || len(or.Args) > maxFactoredArgs {
 		return []expr.Expr{x}, nil
@@ -36,7 +37,7 @@ func factorOr(x expr.Expr) ([]expr.Expr, error) {
 		}
 		common, shared[key] = append(common, c), true
 	}
-	if len(common) == 0 {
+	if len(common) == 0 || !p.Rules.Apply(rule.FactorOr) {
 		return []expr.Expr{x}, nil
 	}
 	for i := range rest {
@@ -71,7 +72,7 @@ func (j *joinPlanner) deriveOrRestrictions(c condition) ([]condition, error) {
 	for range c.relations.each {
 		count++
 	}
-	if count < 2 || count > maxOrRelations {
+	if count < 2 || count > maxOrRelations || !j.planner.Rules.Enabled(rule.DeriveFromOr) {
 		return nil, nil
 	}
 	var out []condition
@@ -108,6 +109,7 @@ func (j *joinPlanner) deriveOrRestrictions(c condition) ([]condition, error) {
 		if err != nil {
 			return nil, err
 		}
+		rule.DeriveFromOr.Record()
 		out = append(out, j.condition(x))
 	}
 	return out, nil

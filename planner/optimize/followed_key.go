@@ -9,12 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // findParentKeys returns plan.Access.ParentKeys and plan.Access.ColocatedKey for a foreign key of t whose columns are all
 // fixed by terms. It prefers the followed key, and then a key with a single value.
 func (p *Planner) findParentKeys(t *catalog.Table, terms []expr.Expr) (best *plan.Access, colocatedKey object.OID) {
-	if !p.UsesFollowedKeys {
+	if !p.UsesFollowedKeys || !p.Rules.Enabled(rule.ParentKeys) {
 		return nil, 0
 	}
 	followed := t.FollowedKey()

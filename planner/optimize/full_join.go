@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // restrictFullJoin filters both sides of a full join on l = r, if c compares COALESCE(l, r) with constants. That is the
@@ -41,7 +42,7 @@ func (j *joinPlanner) restrictFullJoin(n *outerJoin, c condition) {
 			return
 		}
 	}
-	if comparesWithConstants(forms[2], 0) {
+	if comparesWithConstants(forms[2], 0) && j.planner.Rules.Apply(rule.RestrictFullJoin) {
 		n.restricted = append(slices.Clip(n.restricted), c.Expr)
 		n.left, n.right = j.withCondition(n.left, j.condition(forms[0])), j.withCondition(n.right, j.condition(forms[1]))
 	}

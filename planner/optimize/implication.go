@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A partial index may be used if the query's condition implies its predicate. The proof follows the structure of the two normal
@@ -118,6 +119,9 @@ func (p *Planner) predicateImplied(x *catalog.Index, terms []expr.Expr) proof {
 // that remain.
 func (p *Planner) indexCovers(x *catalog.Index, terms []expr.Expr) (given []expr.Expr, ok bool) {
 	found := p.predicateImplied(x, terms)
+	if found.holds && x.Where != nil && !p.Rules.Apply(rule.PartialIndex) {
+		return nil, false
+	}
 	if len(found.given) == 0 {
 		return nil, found.holds
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // findLookup returns the local index lookup that examines the fewest rows for the conjunction of terms. It returns
@@ -106,12 +107,12 @@ func (p *Planner) indexLookup(e *accessEstimator, terms []expr.Expr, bestRows fl
 // that imply its predicate, even if they do not restrict its keys.
 func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr) *plan.IndexLookup {
 	given, ok := p.indexCovers(x, terms)
-	if !ok {
+	if !ok || !p.Rules.Enabled(rule.LocalIndex) {
 		return nil
 	}
 	l := &plan.IndexLookup{Index: x, Preconditions: given}
 	if x.Inverted {
-		if l.Terms = p.termConditions(x, terms); l.Terms == nil {
+		if l.Terms = p.termConditions(x, terms); l.Terms == nil || !p.Rules.Apply(rule.InvertedIndex) {
 			return nil
 		}
 		by, _ := indexAsTable(nil, t, x, nil)
@@ -122,6 +123,7 @@ func (p *Planner) lookupIn(t *catalog.Table, x *catalog.Index, terms []expr.Expr
 	if l.Keys, _ = p.findKeys(by, over, true); l.Keys.All && x.Where == nil {
 		return nil
 	}
+	rule.LocalIndex.Record()
 	return l
 }
 
@@ -154,6 +156,9 @@ func candidateOrs(terms []expr.Expr) iter.Seq2[*expr.Or, []expr.Expr] {
 // together with otherTerms, which are ANDed with the OR. It returns nil if a branch has no lookup, or if the lookups
 // together find at least bestRows rows.
 func (p *Planner) orLookup(e *accessEstimator, or *expr.Or, otherTerms []expr.Expr, bestRows float64) *plan.IndexLookup {
+	if !p.Rules.Enabled(rule.IndexUnion) {
+		return nil
+	}
 	all := &plan.IndexLookup{}
 	for _, x := range or.Args {
 		if p.checkCancelled() != nil {
@@ -172,6 +177,7 @@ func (p *Planner) orLookup(e *accessEstimator, or *expr.Or, otherTerms []expr.Ex
 			return nil
 		}
 	}
+	rule.IndexUnion.Record()
 	return all
 }
 

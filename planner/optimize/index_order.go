@@ -10,12 +10,16 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // orderLookup makes a scan use the index that provides most of the given sort order, so that the partitions can stop after
 // the first rows. That index must apply all conditions that the scan's present access path applies, unless the statistics
 // show that the first rows are found early anyway. The wanted argument is the estimated number of rows needed.
 func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted float64) {
+	if !p.Rules.Enabled(rule.IndexOrder) {
+		return
+	}
 	a, present := s.Access, s.Access.Lookup
 	keys := make([]expr.Expr, len(order))
 	for i, o := range order {
@@ -53,6 +57,7 @@ func (p *Planner) orderLookup(s *plan.Scan, order []command.SortKey, wanted floa
 		mayScanInOrder := unordered && readsWholeGroups(a) && !inKeyOrder
 		if p.appliesSameConditions(l, a, present) ||
 			mayScanInOrder && (p.preferOrderedIndex(s, wanted) || present == nil && p.preferDeclaredKey(s, l.Index, wanted)) {
+			rule.IndexOrder.Record()
 			a.Lookup, best = l, terms
 		}
 	}
@@ -88,7 +93,7 @@ func (p *Planner) looksUpFrequentValues(t *catalog.Table, l *plan.IndexLookup) b
 // orderedLookup returns a lookup in x that finds all rows of an access path, even if it must scan the whole index. It
 // returns nil if x has no ordered local entries for the sort keys, or lacks some rows.
 func (p *Planner) orderedLookup(a *plan.Access, x *catalog.Index, keys []expr.Expr) *plan.IndexLookup {
-	if x.Inverted || !servesLookups(a.Table, x, keys) || p.checkCancelled() != nil {
+	if x.Inverted || !p.Rules.Enabled(rule.LocalIndex) || !servesLookups(a.Table, x, keys) || p.checkCancelled() != nil {
 		return nil
 	}
 	if l := p.lookupIn(a.Table, x, a.Conditions); l != nil || x.Where != nil {

@@ -39,6 +39,7 @@ func (j *joinPlanner) planJoin(kind plan.JoinKind, left *subplan, n joinNode, on
 // chooseJoinMethod uses a lookup join if one applies, and otherwise reads the whole right side.
 func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
 	if found, err := j.tryLookUpJoins(kind, left, n, on); found != nil || err != nil {
+		rule.NestedLoop.Record()
 		return found, err
 	}
 	if _, leaf := n.(*relationLeaf); !leaf {
@@ -50,7 +51,8 @@ func (j *joinPlanner) chooseJoinMethod(kind plan.JoinKind, left *subplan, n join
 	if err != nil {
 		return nil, err
 	}
-	if scan, ok := right.stage.(*plan.Scan); ok && scan.Lock == nil && kind.LeftOnly() && j.allRowsMatchAlike(n, left.relations, on) {
+	if scan, ok := right.stage.(*plan.Scan); ok && scan.Lock == nil && kind.LeftOnly() && j.allRowsMatchAlike(n, left.relations, on) &&
+		j.planner.Rules.Apply(rule.LimitMatches) {
 		scan.Limit = &plan.Limit{Count: oneRow()}
 	}
 	if right, on, err = j.computeSubqueryKeys(right, left.relations, left.rows, on); err != nil {
@@ -124,7 +126,8 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 	if err != nil {
 		return nil, err
 	}
-	leftIsBetterInMemory := (left.rows < right.rows || j.maySetParameters(left)) && !j.maySetParameters(right)
+	leftIsSmaller := left.rows < right.rows && j.planner.Rules.Enabled(rule.ReorderJoins)
+	leftIsBetterInMemory := (leftIsSmaller || j.maySetParameters(left)) && !j.maySetParameters(right)
 	if kind == plan.InnerJoin && len(bind) == 0 && leftIsBetterInMemory && !j.leads(left.relations) && !j.listsColumns(left.relations) {
 		left, right = right, left // the right side is held in memory
 	}
@@ -141,7 +144,8 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 		if err != nil {
 			return nil, err
 		}
-		both.stage, join.RightFirst = join, j.shouldReadRightFirst(join) || mayReadRightFirst(join) && j.maySetParameters(right)
+		both.stage, join.RightFirst = join, j.shouldReadRightFirst(join) && j.planner.Rules.Apply(rule.ReadRightFirst) ||
+			mayReadRightFirst(join) && j.maySetParameters(right)
 	}
 	if kind.LeftOnly() {
 		both.columns, both.positions = left.columns, nil
@@ -230,7 +234,7 @@ func (j *joinPlanner) uncorrelatedJoin(kind plan.JoinKind, left, right, both *su
 	if kind == plan.InnerJoin || kind == plan.SemiJoin {
 		filter = j.bestFilter(keys, left, right)
 	}
-	if (filter == nil || !filter.likelyUseful) && mayMerge && right.rows >= minMergeJoinRows && mergeScans(s) || filter == nil {
+	if (filter == nil || !filter.likelyUseful) && mayMerge && right.rows >= rule.Threshold(rules, minMergeJoinRows, 100.0) && mergeScans(s) || filter == nil {
 		return s, j.filterRight(s, keys, left, right)
 	}
 	s.Filter, err = j.planner.addFilter(keys, filter)

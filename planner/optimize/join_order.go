@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // maxReorderedRelations is the maximum number of relations that are reordered by size. Larger joins keep the order
@@ -19,7 +20,7 @@ func (j *joinPlanner) planInnerJoin(g *innerJoin) (*subplan, error) {
 		order[i] = i
 	}
 	shortcuts := j.transitiveEqualities(g)
-	if len(order) > 1 && len(order) <= maxReorderedRelations {
+	if len(order) > 1 && len(order) <= maxReorderedRelations && j.planner.Rules.Apply(rule.ReorderJoins) {
 		order = j.chooseJoinOrder(g, shortcuts)
 	}
 	place := make(map[int]int, len(j.leaves)) // position of each relation in the join order
@@ -37,6 +38,7 @@ func (j *joinPlanner) planInnerJoin(g *innerJoin) (*subplan, error) {
 	all := slices.Clone(g.conds)
 	for _, s := range shortcuts {
 		if lastOf(s.relations) < lastOf(s.via) {
+			rule.TransitiveEquality.Record()
 			all[s.second] = s.condition
 		}
 	}

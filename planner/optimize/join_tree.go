@@ -5,6 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // joinNode is a node of the join tree, which represents FROM and WHERE during join planning. It is a *relationLeaf,
@@ -97,11 +98,11 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 			if r.With.References > 1 {
 				return j.addLeaf(from, r.Base)
 			}
-			return j.pullUpSubquery(from, below)
+			return j.addSubquery(from, below)
 		}
 		return j.addLeaf(r, r.Base)
 	case *logical.Subquery:
-		return j.pullUpSubquery(r, below)
+		return j.addSubquery(r, below)
 	case *logical.Table:
 		if below && r.Lock != nil {
 			return nil, errLockOnNullableSide(r.Lock)
@@ -190,6 +191,17 @@ func (j *joinPlanner) buildJoinNode(r *logical.Join, below bool) (joinNode, erro
 	out.all.addAll(left.relations())
 	out.all.addAll(right.relations())
 	return out, nil
+}
+
+// addSubquery builds the join tree of a subquery in FROM.
+func (j *joinPlanner) addSubquery(r *logical.Subquery, below bool) (joinNode, error) {
+	if !j.planner.Rules.Enabled(rule.PullUpSubquery) {
+		return j.addLeaf(r, r.Base)
+	}
+	n, err := j.pullUpSubquery(r, below)
+	l, isLeaf := n.(*relationLeaf)
+	rule.PullUpSubquery.RecordIf(!isLeaf || l.rel != logical.Relation(r))
+	return n, err
 }
 
 // pullUpSubquery merges the relations of a subquery in FROM into the enclosing query if that preserves the result.
@@ -347,7 +359,7 @@ func (j *joinPlanner) splitConditions(x expr.Expr) ([]condition, error) {
 		if err := j.planner.checkCancelled(); err != nil {
 			return nil, err
 		}
-		parts, err := factorOr(c)
+		parts, err := j.planner.factorOr(c)
 		if err != nil {
 			return nil, err
 		}

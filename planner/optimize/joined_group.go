@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A tenant's query usually names the tenant for one table only. If a join matches rows only within a placement group, the
@@ -25,7 +26,7 @@ type groupEdge struct {
 
 // inheritGroups finds the tables of a join tree that can inherit a placement group. scanOf applies the result.
 func (j *joinPlanner) inheritGroups(tree joinNode) {
-	if !j.planner.UsesFollowedKeys || len(j.leaves) < 2 || len(j.leaves) > maxConfinedRelations {
+	if !j.planner.UsesFollowedKeys || len(j.leaves) < 2 || len(j.leaves) > maxConfinedRelations || !j.planner.Rules.Enabled(rule.JoinedGroup) {
 		return
 	}
 	edges := j.groupEdges(nil, tree)
@@ -154,6 +155,7 @@ func leadingKeys(a *plan.Access, n int) *plan.Access {
 func (j *joinPlanner) confine(t *logical.Table, a *plan.Access) {
 	g := j.joinedGroups[t]
 	if g != nil && a.All && !a.InOneGroup() && (a.Entries == nil || a.ByHintedKey() && g.ColocatedKey == 0) {
+		rule.JoinedGroup.Record()
 		a.JoinedGroup = g
 		a.KeysInGroup = j.planner.findKeysInGroup(a, a.Conditions)
 	}

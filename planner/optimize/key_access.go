@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Limits on the analysis of a condition.
@@ -32,6 +33,9 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 	}
 	all := slices.Concat(guards, terms)
 	a, left := p.findKeys(t, all, false)
+	if !a.All && !p.Rules.Apply(rule.KeyAccess) {
+		a, left = &plan.Access{Table: t, All: true}, all
+	}
 	if a.All {
 		p.findGlobalIndex(a, terms)
 		for or, otherTerms := range candidateOrs(terms) {
@@ -41,6 +45,7 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		}
 		if a.Entries == nil {
 			a.ParentKeys, a.ColocatedKey = p.findParentKeys(t, all)
+			rule.ParentKeys.RecordIf(a.ParentKeys != nil)
 			a.KeysInGroup = p.findKeysInGroup(a, all)
 		}
 	}
@@ -49,13 +54,16 @@ func (p *Planner) ChooseAccess(to *plan.PushdownExpr, t *catalog.Table, secure, 
 		rest := slices.DeleteFunc(slices.Clone(left), func(x expr.Expr) bool { return x == nil })
 		a.Lookup = p.findLookup(&plan.Access{Table: t, All: true}, rest)
 	}
-	if a.All && a.Entries == nil {
+	if a.All && a.Entries == nil && p.Rules.Enabled(rule.DetectContradiction) {
 		readsAllRows := a.Lookup == nil || readsWholeIndex(a.Lookup)
 		if rejectsNullTest(terms, terms) || readsAllRows && p.rejectsFixedValue(terms) {
 			return p.ChooseAccess(to, t, secure, expr.NewBool(false))
 		}
 	}
-	addOneTimeFilters(a, all)
+	if optional := len(a.Optional); p.Rules.Enabled(rule.CopyOneTimeFilter) {
+		addOneTimeFilters(a, all)
+		rule.CopyOneTimeFilter.RecordIf(len(a.Optional) > optional)
+	}
 	guard, filter := make([]expr.Expr, 0, len(guards)), make([]expr.Expr, 0, len(terms))
 	for i, x := range left {
 		switch {
@@ -97,6 +105,9 @@ func (p *Planner) securedFilter(guard, filter []expr.Expr) (expr.Expr, error) {
 // It skips an index whose entries are in placement groups. With such an index, all matching rows are in one
 // placement group, so that group's partition can find them in one step through the index's local entries.
 func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
+	if !p.Rules.Enabled(rule.GlobalIndex) {
+		return
+	}
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
 		if !x.Global() || x.InGroup && (x.Ordered || !a.Table.InSchemaGroup()) || x.Building || a.Entries != nil && !x.Unique || p.checkCancelled() != nil {
@@ -114,6 +125,7 @@ func (p *Planner) findGlobalIndex(a *plan.Access, terms []expr.Expr) {
 		if entries.All || slices.ContainsFunc(entries.Alternatives, func(alt plan.KeyCondition) bool { return len(alt.Prefix) < len(x.Keys) }) {
 			continue
 		}
+		rule.GlobalIndex.Record()
 		if a.Entries, a.Index = entries, x; x.Unique {
 			return
 		}
@@ -137,7 +149,7 @@ func (p *Planner) findGlobalIndexesForOr(a *plan.Access, or *expr.Or, otherTerms
 		}
 		all = append(all, one)
 	}
-	if first >= 0 {
+	if first >= 0 && p.Rules.Apply(rule.IndexUnion) {
 		a.Entries, a.Index = all[first].Entries, all[first].Index
 		a.Or = slices.Delete(all, first, first+1)
 	}

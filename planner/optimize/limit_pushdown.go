@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // firstRows asks a relation for only its first rows. The enclosing query still sorts and limits them.
@@ -46,7 +47,7 @@ func (j *joinPlanner) pushLimit(tree joinNode, q *logical.Select) error {
 	if _, table := l.rel.(*logical.Table); table || !keys.subsetOf(l.self) || len(l.conds) > 0 || !j.preservesRows(tree, l) {
 		return nil
 	}
-	if slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return j.planner.hasSideEffects(l.rel) }) {
+	if slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return j.planner.hasSideEffects(l.rel) }) || !j.planner.Rules.Enabled(rule.LimitSubquery) {
 		return nil
 	}
 	var err error
@@ -178,6 +179,7 @@ func (p *Planner) withFirstRows(q *logical.Select, first firstRows) (*logical.Se
 		}
 		order = append(order, k)
 	}
+	rule.LimitSubquery.Record()
 	out := *q
 	out.Limit = &plan.Limit{Count: first.count}
 	switch {

@@ -208,8 +208,8 @@ func (p *pipelineBuilder) lockAll() {
 // lockFirst sorts the rows and locks as many as the query's LIMIT needs.
 func (p *pipelineBuilder) lockFirst(order []command.SortKey) {
 	p.locks.stage.Ordered = len(order) > 0
-	p.stage = sorted(p.stage, order, nil)        // without a limit, because locking may skip the first rows
-	if l := p.q.Limit; l == nil || !l.WithTies { // only the Limit stage knows the ties, so they are locked above it
+	p.stage = p.planner.sorted(p.stage, order, nil) // without a limit, because locking may skip the first rows
+	if l := p.q.Limit; l == nil || !l.WithTies {    // only the Limit stage knows the ties, so they are locked above it
 		p.lock(p.countLimit())
 	}
 }

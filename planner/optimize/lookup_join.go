@@ -29,7 +29,7 @@ type lookUpKey struct {
 // the left side does not determine the keys, or if a full scan is likely to be cheaper.
 func (j *joinPlanner) lookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
 	t, ok := l.rel.(*logical.Table)
-	if !ok || len(l.lateralParams) > 0 {
+	if !ok || len(l.lateralParams) > 0 || !j.planner.Rules.Enabled(rule.LookupJoin) {
 		return nil, nil
 	}
 	keys, rest := j.lookUpKeys(t, left, l, on)
@@ -190,10 +190,11 @@ func (p *Planner) runsSubqueryByRow(x expr.Expr) (found bool) {
 
 // preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.
 func (p *Planner) preferLookUps(lookups, all float64) bool {
-	return lookups < all || p.nestedLoopOnly()
+	return p.distortCost(lookups) < all || p.nestedLoopOnly()
 }
 
 func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, keys []lookUpKey, on []condition, scan *plan.Scan) (*subplan, error) {
+	rule.LookupJoin.Record()
 	a := scan.Access
 	a.Optional = nil // these refer to the placeholders that the arrays replace
 	arrays := make([]*expr.Param, len(keys))
@@ -266,7 +267,7 @@ func (j *joinPlanner) joinWithArrayScan(kind plan.JoinKind, left *subplan, l *re
 		return nil, err
 	}
 	if kind.LeftOnly() && len(here)+len(on) == 0 && scan.Lock == nil { // the first match decides
-		limitEachKey(scan, &plan.Limit{Count: oneRow()}, arrays...)
+		j.planner.limitEachKey(scan, &plan.Limit{Count: oneRow()}, arrays...)
 	}
 	return j.joinBatches(kind, left, right, l, t, keys, arrays, on)
 }
@@ -301,7 +302,7 @@ func (p *Planner) limitMatches(stage plan.Stage, limit *plan.Limit) {
 	join := p.lookUps[at].stage
 	scan, ok := join.Right.(*plan.Scan)
 	if ok && join.Cond == nil && join.LookupValues == nil && !join.OneByOne && scan.Lock == nil && scan.Limit == nil && scan.KeyLimit == nil {
-		limitEachKey(scan, limit, p.lookUps[at].arrays...)
+		p.limitEachKey(scan, limit, p.lookUps[at].arrays...)
 	}
 }
 
@@ -370,7 +371,7 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 	pays := func(x *catalog.Index) bool {
 		return j.planner.preferLookUps(left.rows*indexKeyLookUpCost(t.Table, x), whole) || j.lookUpStaysInGroup(left.relations, l, on)
 	}
-	if !pays(t.Table.PrimaryKeyIndex()) { // no index is cheaper
+	if !j.planner.Rules.Enabled(rule.IndexJoin) || !pays(t.Table.PrimaryKeyIndex()) { // no index is cheaper
 		return nil, nil
 	}
 	for _, i := range positions {
@@ -395,6 +396,7 @@ func (j *joinPlanner) indexJoinOn(kind plan.JoinKind, left *subplan, l *relation
 			j.planner.lookUpByArray(scan.Access, among, array)
 		}
 		if looksUpByArray(scan.Access, array) && pays(scan.Access.Index) {
+			rule.IndexJoin.Record()
 			rest := append(on[:i:i], on[i+1:]...)
 			return j.joinWithArrayScan(kind, left, l, []lookUpKey{{cond: c, left: lx, right: rx}}, []*expr.Param{array}, rest, scan)
 		}
@@ -462,7 +464,7 @@ func looksUpByArray(a *plan.Access, array *expr.Param) bool {
 func (j *joinPlanner) filteredScanJoin(kind plan.JoinKind, left *subplan, l *relationLeaf, on []condition) (*subplan, error) {
 	const maxLeftRows, minKeyValues = 256, 1000
 	t, ok := l.rel.(*logical.Table)
-	if !ok || t.Lock != nil || len(l.lateralParams) > 0 || !j.leads(left.relations) || left.rows > maxLeftRows || j.estimateRows(l) < minBloomRows {
+	if !ok || t.Lock != nil || len(l.lateralParams) > 0 || !j.leads(left.relations) || left.rows > maxLeftRows || j.estimateRows(l) < j.planner.minBloomRows() {
 		return nil, nil
 	}
 	for i, c := range on {
@@ -471,7 +473,7 @@ func (j *joinPlanner) filteredScanJoin(kind plan.JoinKind, left *subplan, l *rel
 			continue
 		}
 		among, array := j.planner.amongArray(rx)
-		if among == nil {
+		if among == nil || !j.planner.Rules.Apply(rule.FilteredScanJoin) {
 			continue
 		}
 		scan, err := j.scanWith(l, condition{Expr: among})

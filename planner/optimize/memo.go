@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -106,7 +107,7 @@ func (p *Planner) rememberedLookup(a *plan.Access, terms []expr.Expr) *plan.Inde
 		return p.findLookup(a, terms)
 	}
 	key := indexChoiceKey{a.Table, encoded}
-	if choice, known := p.memo.indexes[key]; known {
+	if choice, known := p.memo.indexes[key]; known && p.Rules.Apply(rule.RememberIndexChoice) {
 		p.dependOn(choice.dependencies)
 		if choice.index == nil {
 			return nil

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // If a join or a filter may discard rows of a UNION ALL, its branches cannot get a limit (limit_pushdown.go). They get the
@@ -16,7 +17,7 @@ import (
 // subtables are locked above their union, so that does not matter.
 func (p *Planner) isMergeable(r logical.Relation) bool {
 	set, ok := r.(*logical.SetOperation)
-	return ok && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) &&
+	return ok && p.Rules.Enabled(rule.MergeUnion) && isUnionAll(set) && (set.Left.Limit == nil || set.Right.Limit == nil) &&
 		!p.callsVolatile(set) && !locksRows(set.Left.From) && !locksRows(set.Right.From)
 }
 
@@ -32,7 +33,7 @@ func (j *joinPlanner) unionAsDriver(l *relationLeaf, tree joinNode, d *demand, o
 		r := l.rel.(*logical.SetOperation)
 		factor *= j.rowsPerKeyValue(r, order[0].Expr.(*expr.Column).Index-r.Base)
 	}
-	goal.Factor, goal.Extra = factor*goal.Factor, factor*goal.Extra+batchSlack
+	goal.Factor, goal.Extra = factor*goal.Factor, factor*goal.Extra+j.planner.batchSlack()
 	needed := j.planner.goalRows(&goal)
 	if needed*lookUpCost > rows {
 		return nil
@@ -86,7 +87,8 @@ func (p *Planner) mergeUnion(r *logical.SetOperation, keys []logical.SortKey, go
 		left, right = right, left
 	}
 	if s.Sequential || orderingOf(left).presorted(order) > 0 || orderingOf(right).presorted(order) > 0 {
-		s.Left, s.Right, s.Order = sorted(left, order, nil), sorted(right, order, nil), order
+		rule.MergeUnion.Record()
+		s.Left, s.Right, s.Order = p.sorted(left, order, nil), p.sorted(right, order, nil), order
 	}
 	return s, nil
 }

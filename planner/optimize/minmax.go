@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // minMaxByIndex makes the scan find the first non-NULL value in the given order through an index. It returns false
@@ -43,7 +44,7 @@ func (p *pipelineBuilder) optimizeMinMax(stage *plan.Aggregate) bool {
 		return false
 	}
 	a := stage.Aggregates[0]
-	if !isMinOrMax(a) {
+	if !isMinOrMax(a) || !p.planner.Rules.Enabled(rule.MinMax) {
 		return false
 	}
 	order := []command.SortKey{{Descending: a.Fn.Name == "max"}}
@@ -58,6 +59,7 @@ func (p *pipelineBuilder) optimizeMinMax(stage *plan.Aggregate) bool {
 	s.Program.OrderBy, s.Program.KeyOrder, s.Reverse, s.Order = order, ok, reverse, order
 	s.Limit = &plan.Limit{Count: oneRow()}
 	s.Columns = 1
+	rule.MinMax.Record()
 	stage.Aggregates = []*expr.Aggregate{a.WithExprs([]expr.Expr{expr.NewColumn(0, a.Args[0].Type(), expr.ColumnLabel(a.Args[0]))})}
 	return true
 }

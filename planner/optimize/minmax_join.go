@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Decorrelation turns (SELECT max(ts) FROM m WHERE m.room = r.id) into a join with m grouped by room. If the
@@ -22,6 +23,7 @@ func (j *joinPlanner) minMaxJoin(kind plan.JoinKind, left *subplan, l *relationL
 	if q == nil || !j.worthMinMaxJoin(left.rows, l) {
 		return nil, nil
 	}
+	rule.MinMaxJoin.Record()
 	right := &subplan{planner: j.planner, relations: l.self, rows: left.rows}
 	var err error
 	if right.stage, err = j.planner.Query(q); err != nil {
@@ -78,6 +80,9 @@ func (j *joinPlanner) worthMinMaxJoin(asking float64, l *relationLeaf) bool {
 // For a group that does not exist, the query returns a row of NULL aggregates instead of no row. That is correct
 // only if l comes from decorrelateAggregate.
 func (j *joinPlanner) minMaxGroupQuery(l *relationLeaf, others relationSet, on []condition) (q *logical.Select, keys []lookUpKey, rest []condition) {
+	if !j.planner.Rules.Enabled(rule.MinMaxJoin) {
+		return nil, nil, nil
+	}
 	r, ok := l.rel.(*logical.Subquery)
 	if !ok || !j.planner.decorrelated[r.Query] {
 		return nil, nil, nil

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // One scan can unite lookups in several indexes with single primary keys (orLookup), but not with primary key ranges.
@@ -14,8 +15,8 @@ import (
 // splitOr returns two conditions that no row satisfies together, and whose union is where. The first selects primary key
 // ranges, and the second uses indexes. It returns nil unless they examine far fewer rows than where, which may be nil.
 func (p *Planner) splitOr(t *logical.Table, where expr.Expr) []expr.Expr {
-	const margin = 8
-	if where == nil || t.Lock != nil || len(t.Table.Indexes) == 0 {
+	margin := rule.Threshold(p.Rules, 8.0, 1)
+	if where == nil || t.Lock != nil || len(t.Table.Indexes) == 0 || !p.Rules.Enabled(rule.ScanUnion) {
 		return nil
 	}
 	for or, otherTerms := range candidateOrs(conjuncts(where)) {
@@ -84,6 +85,7 @@ func (p *Planner) examinedRows(t *logical.Table, where expr.Expr) float64 {
 
 // planScanUnion is planTable for the result of splitOr. The conditions in here are evaluated on the coordinator.
 func (j *joinPlanner) planScanUnion(p *subplan, t *logical.Table, parts []expr.Expr, here []condition) error {
+	rule.ScanUnion.Record()
 	var scans [2]plan.Stage
 	for i := range scans {
 		scan, err := j.scanOf(t, parts[i])

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // ordering describes the order in which a stage returns its rows. It refers to values instead of columns, so that it stays
@@ -328,11 +329,14 @@ func (o *ordering) groupingPrefix(groups []expr.Expr) []command.SortKey {
 
 // sorted returns a stage with the rows of input in the given order. It sorts only as far as the input's own order requires.
 // limit is as in plan.Sort.
-func sorted(input plan.Stage, order []command.SortKey, limit *plan.Limit) plan.Stage {
+func (p *Planner) sorted(input plan.Stage, order []command.SortKey, limit *plan.Limit) plan.Stage {
 	if len(order) == 0 {
 		return input
 	}
 	presorted := orderingOf(input).presorted(order)
+	if presorted > 0 && !p.Rules.Apply(rule.UseInputOrder) {
+		presorted = 0
+	}
 	if presorted == len(order) {
 		return input
 	}
@@ -340,9 +344,9 @@ func sorted(input plan.Stage, order []command.SortKey, limit *plan.Limit) plan.S
 }
 
 // distinctRows returns a stage that keeps the first of all rows of input that are equal in their leading columns.
-func distinctRows(input plan.Stage, columns int) plan.Stage {
+func (p *Planner) distinctRows(input plan.Stage, columns int) plan.Stage {
 	s := &plan.Distinct{Input: input, Columns: columns}
-	if o := orderingOf(input); o != nil && !s.Sorted() {
+	if o := orderingOf(input); o != nil && !s.Sorted() && p.Rules.Apply(rule.UseInputOrder) {
 		grouped := o.determined(nil, o.values[:columns]...)
 		s.Presorted = o.prefix(func(value int) bool { return grouped[value] })
 	}

@@ -82,7 +82,7 @@ func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner joinNode, on 
 	switch {
 	case kind == plan.FullJoin, !p.Rules.Enabled(rule.NestedLoop), isCatalogLeaf(inner), table == nil && (p.planningFallback || !p.mayTryPlans()):
 		return nil, nil
-	case len(on) > maxParameterizedConditions:
+	case len(on) > maxParameterizedConditions, !p.Rules.Enabled(rule.ParameterizedJoin):
 		return nil, nil
 	case !slices.ContainsFunc(on, func(c condition) bool { return j.isParameterizable(c, inner) }), !j.canRescan(inner, inner.relations()):
 		return nil, nil
@@ -184,7 +184,7 @@ func (j *joinPlanner) planRestricted(kind plan.JoinKind, inner joinNode, on []co
 	} else if r, err = j.restrictByRow(inner, on); err != nil {
 		return nil, nil, err
 	}
-	right, err = r.planInner(batched < 0 && kind.LeftOnly() && len(r.rest) == 0)
+	right, err = r.planInner(batched < 0 && kind.LeftOnly() && len(r.rest) == 0 && j.planner.Rules.Apply(rule.LimitMatches))
 	if err != nil || batched < 0 || !kind.LeftOnly() || len(on) > 1 {
 		return r, right, err
 	}
@@ -192,7 +192,7 @@ func (j *joinPlanner) planRestricted(kind plan.JoinKind, inner joinNode, on []co
 	_, key := j.equalSides(on[0], on[0].relations.without(own), own)
 	if _, plain := key.(*expr.Column); plain && tableOf(inner) == nil { // the first match of each key decides
 		for _, b := range j.planner.unionBranches(right.stage, nil) {
-			limitEachKey(b.scan, &plan.Limit{Count: oneRow()}, r.params...)
+			j.planner.limitEachKey(b.scan, &plan.Limit{Count: oneRow()}, r.params...)
 		}
 	}
 	return r, right, nil
@@ -201,7 +201,7 @@ func (j *joinPlanner) planRestricted(kind plan.JoinKind, inner joinNode, on []co
 // planRepeated is planRestricted for applyBatchRows outer rows at once, which saves requests. It returns nil if the path
 // is not one by one, if the outer side is too small, or if the repeated conditions would get a worse access path.
 func (j *joinPlanner) planRepeated(kind plan.JoinKind, left *subplan, inner joinNode, on []condition, path *parameterizedPath) (r *restriction, right *subplan, err error) {
-	if path.batched >= 0 || kind.LeftOnly() || left.rows < applyBatchRows || tableOf(inner) == nil {
+	if path.batched >= 0 || kind.LeftOnly() || left.rows < applyBatchRows || tableOf(inner) == nil || !j.planner.Rules.Enabled(rule.BatchParameters) {
 		return nil, nil, nil
 	}
 	safe := true
@@ -220,6 +220,7 @@ func (j *joinPlanner) planRepeated(kind plan.JoinKind, left *subplan, inner join
 	if err != nil || !safe || t.keyed == 0 || t.total() > applyBatchRows*(path.perRow+path.perRun/2) {
 		return nil, nil, err
 	}
+	rule.BatchParameters.Record()
 	right, err = build()
 	return r, right, err
 }
@@ -298,6 +299,7 @@ func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left
 }
 
 func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, inner joinNode, on []condition, path *parameterizedPath) (*subplan, error) {
+	rule.ParameterizedJoin.Record()
 	p := j.planner
 	batchRows := 0
 	r, right, err := j.planRepeated(kind, left, inner, on, path)

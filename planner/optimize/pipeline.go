@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // pipelineBuilder holds the stages built so far for one query. Work that the partitions can do is pushed into the
@@ -92,7 +93,7 @@ func (p *pipelineBuilder) aggregate() {
 	q := p.q
 	stage := &plan.Aggregate{Groups: q.Groups, GroupCount: len(q.Groups), Aggregates: q.Aggregates, Sets: q.Sets}
 	if p.scan != nil && (p.scan.Lock != nil || p.scan.Joined != nil || !p.optimizeMinMax(stage)) {
-		if p.scan.Lock == nil && mergeable(q.Aggregates) { // locked rows must reach the coordinator individually
+		if p.scan.Lock == nil && mergeable(q.Aggregates) && p.planner.Rules.Apply(rule.PushDownAggregate) { // locked rows must reach the coordinator individually
 			stage.Partial, stage.Groups = true, nil
 			aggregateInScan(p.scan, q.Groups, q.Aggregates)
 		} else {
@@ -102,7 +103,7 @@ func (p *pipelineBuilder) aggregate() {
 	if union := p.partialUnion(); union != nil {
 		p.stage = union
 		stage.Partial, stage.Groups = true, nil
-	} else if p.scan == nil && q.Sets == nil && len(q.Groups) > 0 {
+	} else if p.scan == nil && q.Sets == nil && len(q.Groups) > 0 && p.planner.Rules.Enabled(rule.UseInputOrder) {
 		stage.Presorted = orderingOf(p.stage).groupingPrefix(q.Groups)
 	}
 	stage.Input = p.stage
@@ -184,13 +185,13 @@ func (p *pipelineBuilder) distinct(order []command.SortKey) {
 			p.sort(order)
 			return
 		}
-		p.scan.Program.Distinct = true
-		if a := p.scan.Access; len(order) == 0 && p.scan.Joined == nil && !a.IsPointLookup() && a.Entries == nil {
+		p.scan.Program.Distinct = p.planner.Rules.Apply(rule.PushDownDistinct)
+		if a := p.scan.Access; p.scan.Program.Distinct && len(order) == 0 && p.scan.Joined == nil && !a.IsPointLookup() && a.Entries == nil {
 			p.scan.Limit = p.countLimit() // of distinct rows in each partition
 		}
 		p.scan = nil
 	}
-	p.stage = distinctRows(p.stage, len(p.q.Output))
+	p.stage = p.planner.distinctRows(p.stage, len(p.q.Output))
 	p.sort(order)
 }
 
@@ -202,9 +203,9 @@ func (p *pipelineBuilder) distinctOn(order []command.SortKey) {
 				order = append(order, command.SortKey{Column: i})
 			}
 		}
-		p.stage = sorted(p.stage, order, nil)
+		p.stage = p.planner.sorted(p.stage, order, nil)
 	}
-	p.stage, p.scan = distinctRows(p.stage, len(p.q.On)), nil
+	p.stage, p.scan = p.planner.distinctRows(p.stage, len(p.q.On)), nil
 }
 
 func (p *pipelineBuilder) cutFront(from, count int) {
@@ -219,8 +220,9 @@ func (p *pipelineBuilder) cutFront(from, count int) {
 // the coordinator.
 func (p *pipelineBuilder) sort(order []command.SortKey) {
 	s := p.scan
-	if s == nil {
-		p.stage = sorted(p.stage, order, p.countLimit())
+	hasWork := len(order) > 0 || p.countLimit() != nil
+	if s == nil || hasWork && s.Lock == nil && !p.planner.Rules.Apply(rule.PushDownOrder) { // the order and the limit of a locking scan select its locks
+		p.stage = p.planner.sorted(p.stage, order, p.countLimit())
 		return
 	}
 	s.Limit = p.countLimit()
@@ -272,7 +274,8 @@ func (p *pipelineBuilder) skipOffset() {
 	if !ok || l == nil || l.Offset == nil || s.Order == nil || s.Lock != nil || s.Joined != nil {
 		return
 	}
-	if canEvaluateTwice(l.Offset) && canEvaluateTwice(l.Count) && !slices.ContainsFunc(s.Program.Project, p.planner.mayFailOrChange) {
+	if canEvaluateTwice(l.Offset) && canEvaluateTwice(l.Count) && !slices.ContainsFunc(s.Program.Project, p.planner.mayFailOrChange) &&
+		p.planner.Rules.Apply(rule.PushDownOffset) {
 		s.Offset = l
 	}
 }

@@ -126,7 +126,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 			continue
 		}
 		q := e.Query
-		if e.Kind == plan.ExistsSubquery {
+		if e.Kind == plan.ExistsSubquery && p.Rules.Apply(rule.SimplifyExists) {
 			q = limitExists(q)
 		}
 		stage, err := p.Query(q)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // pushDown moves the conditions of a join tree as far down as possible, so that they discard rows early.
@@ -24,7 +25,7 @@ func (j *joinPlanner) pushDown(n joinNode) (joinNode, error) {
 func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 	conds := g.conds
 	g.conds = nil
-	if len(j.leaves) > 1 && j.planner.contradictory(exprsOf(conds)) { // some conditions may not reach a relation
+	if len(j.leaves) > 1 && j.planner.contradictory(exprsOf(conds)) && j.planner.Rules.Apply(rule.DetectContradiction) { // some conditions may not reach a relation
 		conds = append(conds[:len(conds):len(conds)], j.condition(expr.NewBool(false)))
 	}
 	var around []*outerJoin
@@ -54,6 +55,10 @@ func (j *joinPlanner) pushDownInner(g *innerJoin) (joinNode, error) {
 			}
 		}
 		if semis != nil {
+			continue
+		}
+		if !j.planner.Rules.Apply(rule.PushDownCondition) {
+			g.conds = append(g.conds, c)
 			continue
 		}
 		g.push(j, c)
@@ -201,7 +206,7 @@ func (j *joinPlanner) simplifyOuterJoin(n *outerJoin, c condition) {
 		return rejectsNulls(c.Expr, func(column int) bool {
 			l := j.leafOf(column)
 			return l != nil && side.relations().has(l.number)
-		})
+		}) && j.planner.Rules.Apply(rule.SimplifyOuterJoin)
 	}
 	switch n.kind {
 	case plan.LeftJoin:
@@ -262,7 +267,8 @@ func (j *joinPlanner) pushDownRight(n *outerJoin) (joinNode, error) {
 	j.addImpliedToRight(n)
 	on := n.on[:0:0]
 	for _, c := range n.on {
-		if !c.relations.empty() && c.relations.subsetOf(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile {
+		if !c.relations.empty() && c.relations.subsetOf(n.right.relations()) && expr.VolatilityOf(c.Expr) != expr.Volatile &&
+			j.planner.Rules.Apply(rule.PushDownCondition) {
 			n.right = j.withCondition(n.right, c)
 		} else {
 			on = append(on, c)
@@ -321,6 +327,9 @@ const maxImpliedConditions = 64
 // impliedConditions derives conditions from column equalities and the conditions on one of the columns. For
 // example, a.x = b.x and a.x = 5 imply b.x = 5.
 func (j *joinPlanner) impliedConditions(equalities []condition) []condition {
+	if !j.planner.Rules.Enabled(rule.DeriveFromEquality) {
+		return nil
+	}
 	var out []condition
 	seen := map[[2]int]bool{}
 	for _, c := range equalities {
@@ -332,6 +341,7 @@ func (j *joinPlanner) impliedConditions(equalities []condition) []condition {
 		out = append(out, j.transferComparisons(l, r)...)
 		out = append(out, j.transferComparisons(r, l)...)
 	}
+	rule.DeriveFromEquality.RecordIf(len(out) > 0)
 	return out
 }
 

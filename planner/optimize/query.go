@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Query returns the stages that compute the result of q.
@@ -31,7 +32,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		own, limit := *q, *q.Limit
 		own.Limit, q = &limit, &own
 	}
-	if early, columns, err := postponeProjections(q); early != nil || err != nil {
+	if early, columns, err := p.postponeProjections(q); early != nil || err != nil {
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +43,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
 	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !CallsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) &&
-		p.splitOr(t, q.Where) == nil {
+		p.splitOr(t, q.Where) == nil && (q.Where == nil || p.Rules.Enabled(rule.PushDownCondition)) && p.Rules.Apply(rule.PushDownQuery) {
 		return p.planSingleTable(q, t, q.Where)
 	}
 	j := &joinPlanner{planner: p, query: q, columns: map[logical.ColumnID]expr.Expr{}, params: map[*expr.Param]expr.Expr{}}
@@ -63,7 +64,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := j.markEmptyLeaves(tree, nil); err != nil {
 		return nil, err
 	}
-	if len(j.leaves) > 1 {
+	if len(j.leaves) > 1 && p.Rules.Enabled(rule.CopyOneTimeFilter) {
 		copyOneTimeFilters(tree, nil)
 	}
 	q, err = q.Rewrite(j.resolve)
@@ -89,7 +90,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		if err != nil {
 			return nil, err
 		}
-		if t := l.rel.(*logical.Table); p.splitOr(t, cond) == nil {
+		if t := l.rel.(*logical.Table); p.splitOr(t, cond) == nil && p.Rules.Apply(rule.PushDownQuery) {
 			return p.planSingleTable(q, t, cond)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // narrow restricts the subqueries and set operations of a join tree to the rows and columns that q needs, and removes
@@ -101,7 +102,7 @@ func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond e
 	if err := p.countNodes(expr.Size(cond)); err != nil {
 		return nil, err
 	}
-	if q.Limit != nil || !isMovable(cond) || len(q.On) > 0 && !respectsEquality(cond) {
+	if q.Limit != nil || !isMovable(cond) || len(q.On) > 0 && !respectsEquality(cond) || !p.Rules.Enabled(rule.PushIntoSubquery) {
 		return nil, nil
 	}
 	inner, err := p.substitute(cond, func(column int) expr.Expr {
@@ -117,6 +118,7 @@ func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond e
 	if inner == nil || q.SecurityBarrier && !(leakproof(inner) && onlyTables(q.From)) {
 		return nil, err
 	}
+	rule.PushIntoSubquery.Record()
 	out := *q
 	if set, ok := q.From.(*logical.SetOperation); ok && q.Where == nil {
 		if set, err = p.pushIntoSetOperation(set, inner); set != nil || err != nil {
@@ -164,7 +166,7 @@ func (p *Planner) withFilterAsWhere(q *logical.Select) *logical.Select {
 		return q
 	}
 	differs := func(a *expr.Aggregate) bool { return a.Filter == nil || !expr.Equal(a.Filter, filter) }
-	if slices.ContainsFunc(q.Aggregates[1:], differs) || !(&invariance{planner: p}).relation(q.From) {
+	if slices.ContainsFunc(q.Aggregates[1:], differs) || !(&invariance{planner: p}).relation(q.From) || !p.Rules.Apply(rule.FilterToWhere) {
 		return q
 	}
 	out := *q
@@ -192,7 +194,7 @@ func (p *Planner) moveHavingToWhere(q *logical.Select) (*logical.Select, error) 
 			having = append(having, term)
 		}
 	}
-	if where == nil {
+	if where == nil || !p.Rules.Apply(rule.HavingToWhere) {
 		return q, nil
 	}
 	if q.Where != nil {
@@ -213,7 +215,7 @@ func (p *Planner) moveHavingToWhere(q *logical.Select) (*logical.Select, error) 
 // could change the result.
 func (p *Planner) pushIntoSetOperation(r *logical.SetOperation, cond expr.Expr) (*logical.SetOperation, error) {
 	switch {
-	case !isMovable(cond):
+	case !isMovable(cond), !p.Rules.Enabled(rule.PushIntoSubquery):
 		return nil, nil
 	case !isUnionAll(r) && !respectsEquality(cond):
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A query with a LIMIT passes a row goal and a desired order down to one relation, the driver. If that is cheaper, the
@@ -34,6 +35,8 @@ const (
 	// is tight.
 	maxTightFactor, maxTightRows = 1.05, 512
 )
+
+func (p *Planner) batchSlack() float64 { return rule.Threshold(p.Rules, batchSlack, 0.0) }
 
 // demand describes how many rows a query needs from its FROM clause, and in which order.
 type demand struct {
@@ -133,7 +136,7 @@ func (p *Planner) withoutConstantSortKeys(q *logical.Select) *logical.Select {
 			return k.Column >= 0 && isRuntimeConstant(x) && p.noVolatileSubquery(x)
 		}
 	}
-	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, constant) {
+	if len(q.On) > 0 || q.Limit != nil && q.Limit.WithTies || !slices.ContainsFunc(q.Order, constant) || !p.Rules.Apply(rule.RemoveConstantSortKeys) {
 		return q
 	}
 	out := *q
@@ -167,7 +170,7 @@ type topNLimit struct {
 // chooseDriver passes the demand of q down to the relation for which that is cheapest, if there is one.
 func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 	d := demandOf(q)
-	if d == nil || len(j.leaves) > maxReorderedRelations {
+	if d == nil || len(j.leaves) > maxReorderedRelations || !j.planner.Rules.Enabled(rule.RowGoal) {
 		return nil
 	}
 	locks := slices.ContainsFunc(j.leaves, func(l *relationLeaf) bool { return l.lockOf() != nil })
@@ -211,6 +214,7 @@ func (j *joinPlanner) chooseDriver(tree joinNode, q *logical.Select) error {
 		}
 	}
 	if best != nil {
+		rule.RowGoal.Record()
 		j.driver.topN, j.driver.rowsStamp = best, 0
 	}
 	return nil
@@ -301,7 +305,7 @@ func (j *joinPlanner) batchesOf(l *relationLeaf, tree joinNode, q *logical.Selec
 			return first, cost
 		}
 	}
-	goal := &plan.RowGoal{Limit: d.goal.Limit, Factor: batchMargin * factor * d.goal.Factor, Extra: factor*d.goal.Extra + batchSlack}
+	goal := &plan.RowGoal{Limit: d.goal.Limit, Factor: batchMargin * factor * d.goal.Factor, Extra: factor*d.goal.Extra + p.batchSlack()}
 	if len(order) > 0 && (!complete || !unique) { // the rows that tie with the last one are needed too
 		var columns []int
 		for _, k := range order {
@@ -508,11 +512,12 @@ func (p *pipelineBuilder) shareLimit() {
 	if spansAllGroups(s.Access) {
 		minLimit = minLimitAcrossGroups
 	}
-	if p.planner.limitRows(s.Limit) < minLimit || !canEvaluateTwice(s.Limit.Count) || !canEvaluateTwice(s.Limit.Offset) ||
+	if p.planner.limitRows(s.Limit) < rule.Threshold(p.planner.Rules, minLimit, 2) || !canEvaluateTwice(s.Limit.Count) || !canEvaluateTwice(s.Limit.Offset) ||
 		isVolatileQuery(p.q) || expr.VolatilityOf(s.Program.Filter) == expr.Volatile {
 		return
 	}
-	if p.planner.readInBatches(s, s.Order, &plan.RowGoal{Limit: s.Limit, Factor: 1}) {
+	if p.planner.Rules.Enabled(rule.ShareLimit) && p.planner.readInBatches(s, s.Order, &plan.RowGoal{Limit: s.Limit, Factor: 1}) {
+		rule.ShareLimit.Record()
 		s.Limit = nil
 	}
 }

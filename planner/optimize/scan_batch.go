@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A correlated subquery or a LATERAL item runs once for each outer row. Most of its cost is in starting its scans. If a scan
@@ -19,7 +20,7 @@ const maxRowsPerKey = 32
 
 // BatchScans gives the correlated scans of a finished plan their batches. It must follow UseTableOrder.
 func (p *Planner) BatchScans(out *plan.Plan) {
-	if p.outerParamCount == 0 || p.locksRows || p.ChangesSettings || out.HasModifyingCTE() {
+	if p.outerParamCount == 0 || p.locksRows || p.ChangesSettings || out.HasModifyingCTE() || !p.Rules.Enabled(rule.BatchScan) {
 		return
 	}
 	b := &scanBatcher{planner: p, plan: out, outer: map[*expr.Param]outerColumn{}, applyParams: map[*plan.Apply][]*expr.Param{}}
@@ -270,7 +271,7 @@ func (b *scanBatcher) batchFor(s *plan.Scan, key *expr.Param) *plan.ScanBatch {
 		return nil
 	}
 	if limit != nil && !hasOneRowPerKey(s.Access) {
-		if !keepsOrderOfEachKey(s) || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) || !limitEachKey(all, limit, r.keys) {
+		if !keepsOrderOfEachKey(s) || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) || !p.limitEachKey(all, limit, r.keys) {
 			return nil
 		}
 		all.Program.OrderBy, all.Program.KeyOrder, all.Reverse = s.Program.OrderBy, s.Program.KeyOrder, s.Reverse

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // keyPaths returns an access path and the paths that it uses for its keys, the most selective last. It returns nil if a path is a
@@ -177,7 +178,7 @@ func (r *keyReplacer) position(c plan.KeyCondition) int {
 
 // limitEachKey sets plan.Scan.KeyLimit for a scan whose keys are the elements of the given arrays. It returns false if the
 // scan's ranges do not separate the keys.
-func limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
+func (p *Planner) limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
 	ranges := s.Access
 	if keyPaths(ranges) == nil {
 		return false
@@ -194,6 +195,9 @@ func limitEachKey(s *plan.Scan, limit *plan.Limit, arrays ...*expr.Param) bool {
 				return false
 			}
 		}
+	}
+	if !p.Rules.Apply(rule.LimitMatches) {
+		return false
 	}
 	s.KeyLimit, ranges.SeparateRanges = limit, true
 	return true

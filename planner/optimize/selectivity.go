@@ -30,7 +30,7 @@ func (p *Planner) sampleSelectivity(t *logical.Table, s *statistics.Table, conds
 	key := selectivityKey{s, t.Base, encoded}
 	selectivity, known := p.memo.selectivities[key]
 	if !known {
-		selectivity = p.estimateSelectivity(t, s, terms)
+		selectivity = p.distortShare(p.estimateSelectivity(t, s, terms))
 		remember(&p.memo.selectivities, key, selectivity)
 	}
 	return selectivity

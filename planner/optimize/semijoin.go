@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // semiJoins converts an EXISTS, NOT EXISTS, IN or = ANY subquery condition into semi-joins or an anti-join. It returns
@@ -21,7 +22,7 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 	}
 	e := j.planner.subqueries[value.Number]
 	joins := e.Kind == plan.ExistsSubquery || e.Kind == plan.AnySubquery && kind == plan.SemiJoin
-	if !joins || e.Repeated || len(value.Args) == 0 || c.relations.empty() {
+	if !joins || e.Repeated || len(value.Args) == 0 || c.relations.empty() || !j.planner.Rules.Enabled(rule.SemiJoin) {
 		return nil, nil
 	}
 	q := *e.Query
@@ -52,6 +53,7 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 		j.truncateLeaves(before)
 		return nil, nil
 	}
+	rule.SemiJoin.Record()
 	e.Joined = true
 	return parts, nil
 }
@@ -250,7 +252,7 @@ func (n *outerJoin) applyTo(input joinNode, needed relationSet) joinNode {
 // reverseSemiJoin plans a semi-join by looking up the left rows with the distinct keys of the right side, or with its
 // only row. It returns nil if reading the left side first is cheaper.
 func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
-	if n.kind != plan.SemiJoin || len(n.on) == 0 || semiJoinDepth(n) > maxReversedDepth {
+	if n.kind != plan.SemiJoin || len(n.on) == 0 || semiJoinDepth(n) > maxReversedDepth || !j.planner.Rules.Enabled(rule.ReverseSemiJoin) {
 		return nil, nil
 	}
 	keys := j.semiJoinKeys(n)
@@ -264,6 +266,7 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 	if len(s.lookUps[0])+len(s.parameterized[0]) == 0 || s.bestOrder()[0] == 0 {
 		return nil, nil
 	}
+	rule.ReverseSemiJoin.Record()
 	right, err := j.planNode(n.right)
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // Keyset pagination may join the table with the last row of the previous page, and compare the sort keys with that row's.
@@ -35,7 +36,8 @@ func (j *joinPlanner) bindSingleRow(tree joinNode, l *relationLeaf) error {
 		if !slices.ContainsFunc(g.conds, bounds) {
 			continue
 		}
-		if !j.hasAtMostOneRow(row) {
+		// The single row must be joined first.
+		if !j.hasAtMostOneRow(row) || !j.planner.Rules.Enabled(rule.ReorderJoins) || !j.planner.Rules.Apply(rule.BindSingleRow) {
 			continue
 		}
 		for _, c := range g.conds {

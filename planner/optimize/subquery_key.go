@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A join may equate a column with a subquery over the other side, as in b.id = (SELECT max(id) FROM b WHERE a_id = a.id).
@@ -21,7 +22,7 @@ const maxPairsForSubquery = 4
 func (j *joinPlanner) computeSubqueryKeys(side *subplan, other relationSet, otherRows float64, on []condition) (*subplan, []condition, error) {
 	for i := range on {
 		key := j.subqueryKey(on[i], side.relations, other)
-		if key == nil || j.hasFewMatches(side.relations, other, otherRows, on) {
+		if key == nil || j.hasFewMatches(side.relations, other, otherRows, on) || !j.planner.Rules.Apply(rule.SubqueryKey) {
 			continue
 		}
 		extended, column, err := j.withComputedColumn(side, key)

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
 )
 
@@ -21,7 +22,7 @@ import (
 //
 // As in PostgreSQL, calls of volatile user-defined functions are postponed until after ORDER BY even without a limit, so
 // that their side effects happen in that order.
-func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
+func (p *Planner) postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	limited := q.Limit != nil && q.Limit.Count != nil
 	if !limited && (len(q.Order) == 0 || q.Limit != nil) || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
@@ -29,7 +30,8 @@ func postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error
 	late := make([]bool, len(q.Output))
 	for i, c := range q.Output {
 		hasEffects := expr.HasRoutine(c.Expr) && expr.VolatilityOf(c.Expr) == expr.Volatile
-		late[i] = (hasEffects || limited && !CanPushDown(c.Expr)) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
+		savesWork := limited && !CanPushDown(c.Expr) && (p.Rules.Apply(rule.PostponeProjection) || p.exprMayChange(c.Expr))
+		late[i] = (hasEffects || savesWork) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
 	}
 	if !slices.Contains(late, true) {
 		return nil, nil, nil

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // transitiveEquality is the condition a = c, derived from a = b and b = c in an inner join. It allows the relations
@@ -18,7 +19,7 @@ type transitiveEquality struct {
 // transitiveEqualities returns a = c for each pair of conditions a = b and b = c in g. The three columns must belong
 // to three different items and appear in no other column equality.
 func (j *joinPlanner) transitiveEqualities(g *innerJoin) (all []transitiveEquality) {
-	if len(g.items) < 3 || len(g.items) > maxExhaustiveRelations {
+	if len(g.items) < 3 || len(g.items) > maxExhaustiveRelations || !j.planner.Rules.Enabled(rule.TransitiveEquality) {
 		return nil
 	}
 	in := map[logical.ColumnID][]int{} // the equalities in which each column appears

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A UNION ALL of scans, such as the subtables of a divided table, can push work to the partitions like a single scan.
@@ -71,7 +72,7 @@ func (p *pipelineBuilder) partialUnion() plan.Stage {
 		inputs = append(inputs, a.Exprs()...)
 	}
 	branches := p.planner.unionBranches(p.stage, inputs)
-	if len(branches) < 2 {
+	if len(branches) < 2 || !p.planner.Rules.Apply(rule.PushDownUnionAggregate) {
 		return nil
 	}
 	for _, b := range branches {

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // unnest turns a condition on a correlated scalar subquery into a join. For example, x > (SELECT avg(t.y) FROM t
@@ -37,6 +38,7 @@ func (j *joinPlanner) unnest(g *innerJoin, c condition) ([]condition, error) {
 	if err != nil {
 		return nil, err
 	}
+	rule.UnnestAggregate.Record()
 	e.Joined = true
 	g.items = append(g.items, n)
 	g.all.addAll(n.relations())
@@ -58,7 +60,7 @@ func (j *joinPlanner) conditionOnGroups(cond expr.Expr) (test expr.Expr, groups 
 		return nil, nil, nil
 	}
 	e := j.planner.subqueries[value.Number]
-	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped {
+	if e.Repeated || e.Kind != plan.ScalarSubquery || !e.Query.Grouped || !j.planner.Rules.Enabled(rule.UnnestAggregate) {
 		return nil, nil, nil
 	}
 	groups, err = j.planner.decorrelateAggregate(e.Query, e.Params)

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A view often has more columns and joins than a query needs.
@@ -110,7 +111,8 @@ func (r *unusedRemover) removeJoins(n joinNode) joinNode {
 		*n = *rebuilt
 	case *outerJoin:
 		n.right = r.removeJoins(n.right)
-		if l, ok := n.right.(*relationLeaf); ok && n.kind == plan.LeftJoin && r.matchesAtMostOnce(l, n) && r.isRightSideUnused(n) {
+		if l, ok := n.right.(*relationLeaf); ok && n.kind == plan.LeftJoin && r.matchesAtMostOnce(l, n) && r.isRightSideUnused(n) &&
+			r.planner.Rules.Apply(rule.RemoveUnusedJoin) {
 			r.countJoin(n, -1)
 			return r.removeJoins(n.left)
 		}
@@ -141,7 +143,7 @@ func (r *unusedRemover) makeAntiJoin(g *innerJoin, c condition) bool {
 		return false
 	}
 	r.count(c.Expr, -1)
-	if !r.isRightSideUnused(n) {
+	if !r.isRightSideUnused(n) || !r.planner.Rules.Apply(rule.LeftToAntiJoin) {
 		r.count(c.Expr, 1)
 		return false
 	}
@@ -281,6 +283,9 @@ func locksRows(r logical.Relation) bool {
 
 // removeColumns spares a relation the computation of its unused columns.
 func (r *unusedRemover) removeColumns(l *relationLeaf) (err error) {
+	if !r.planner.Rules.Enabled(rule.RemoveUnusedColumns) {
+		return nil
+	}
 	usedFrom := func(base logical.ColumnID) func(int) bool {
 		return func(column int) bool { return r.references[base+column] > 0 }
 	}
@@ -333,6 +338,7 @@ func (p *Planner) withOnlyColumns(q *logical.Select, used func(column int) bool)
 	for i, c := range q.Output {
 		sorts := slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
 		if !used(i) && !sorts && p.hasNoEffects(c.Expr) {
+			rule.RemoveUnusedColumns.Record()
 			out.Output[i].Expr = expr.NewConst(datum.Null, c.Expr.Type())
 		}
 	}

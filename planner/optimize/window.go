@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // windows plans window functions. The rows are sorted for each window unless they already have the required order.
@@ -27,12 +28,15 @@ func (p *Planner) windows(r *logical.Windows, conds []condition, goal *logical.G
 		}
 	}
 	while, bound := runCondition(r, rest)
+	if while != nil && !p.Rules.Apply(rule.StopWindowEarly) {
+		while, bound = nil, nil
+	}
 	if stage, err = p.Query(p.withGoal(q, inputGoal(r, goal, bound))); err != nil {
 		return nil, nil, err
 	}
 	for i, w := range r.Windows {
 		own := *w
-		own.Input, own.Functions = sorted(stage, windowOrder(w, goal), nil), slices.Clone(w.Functions)
+		own.Input, own.Functions = p.sorted(stage, windowOrder(w, goal), nil), slices.Clone(w.Functions)
 		if stage = &own; i == len(r.Windows)-1 {
 			own.While = while
 		}
