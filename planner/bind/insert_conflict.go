@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // conflict binds ON CONFLICT.
@@ -69,6 +70,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	}
 	n.binder.noteWrite(n.table, catalog.UpdateEvent, a.allAssignments())
 	inPlace = inPlace && n.table.Division == nil && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
+	inPlace = inPlace && n.binder.config.Rules.Apply(rule.PushDownUpsert)
 	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.rowsNeedNode && !policiesCallRoutines(n.table) {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())

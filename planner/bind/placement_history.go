@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // placementHistory binds SHOW PLACEMENT HISTORY.
@@ -45,6 +46,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	if err != nil {
 		return nil, err
 	}
+	b.builder.optimizer.Rules = rule.Set{} // the key conditions name the object, so finding them is not optional
 	var left plan.PushdownExpr
 	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, by, secure, where); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/checked"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A call of an SQL function whose body is one expression is replaced by that expression. The result usually consists of
@@ -36,8 +37,9 @@ type inliner struct {
 
 // inlineOrCall returns the expression that computes a call of a function that returns one value.
 func (b *ExprBinder) inlineOrCall(d *catalog.Definition, call *expr.RoutineCall) expr.Expr {
-	if b.mayInline(d, call) {
+	if b.config.Rules.Enabled(rule.InlineFunction) && b.mayInline(d, call) {
 		if x := b.inline(d, call); x != nil {
+			rule.InlineFunction.Record()
 			return x
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/sqlroutine"
 )
 
@@ -38,7 +39,7 @@ func (b *queryBinder) inlineQuery(d *catalog.Definition, call *expr.RoutineCall,
 	if fields == nil {
 		fields = &datum.RowType{Names: []string{call.Name}, Types: []datum.Type{call.Typ}}
 	}
-	if !b.mayInlineQuery(d, call, fields) {
+	if !b.mayInlineQuery(d, call, fields) || !b.config.Rules.Apply(rule.InlineQuery) {
 		return nil, nil
 	}
 	in := b.exprs.inliner

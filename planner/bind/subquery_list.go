@@ -7,13 +7,14 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // queryAsList binds left IN (VALUES ...) and left IN (SELECT unnest(...)) like a list, which can select keys and partial indexes.
 // It returns nil unless q only lists constants and parameters.
 func (b *subqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.Expr {
 	from, ok := q.From.(*logical.ComputedRows)
-	if !ok || len(left) != len(q.Output) || !returnsRowsOf(q, from) {
+	if !ok || len(left) != len(q.Output) || !returnsRowsOf(q, from) || !b.optimizer.Rules.Enabled(rule.SubqueryAsList) {
 		return nil
 	}
 	if !slices.ContainsFunc(left, expr.HasColumns) || slices.ContainsFunc(left, isUnlistable) {
@@ -40,6 +41,7 @@ func (b *subqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.E
 	if err != nil { // the subquery reports the error with its position
 		return nil
 	}
+	rule.SubqueryAsList.RecordIf(x != nil)
 	return x
 }
 

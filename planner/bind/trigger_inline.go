@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plpgsql"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // The most common trigger stores the current time in a column such as updated_at. If a table has no other UPDATE
@@ -47,6 +48,9 @@ func (a *setClauseBinder) inlineTriggers() bool {
 		default: // the statement's own expression must be evaluated, because it may fail
 			return false
 		}
+	}
+	if !b.config.Rules.Apply(rule.InlineTrigger) {
+		return false
 	}
 	a.set = set
 	return true

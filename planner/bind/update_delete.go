@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // update binds UPDATE.
@@ -176,6 +177,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	}
 	needsQuery := m.from != nil || m.target.expansion != nil || m.byCTID || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
 		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
+	needsQuery = needsQuery || !m.isRewrite && !m.binder.config.Rules.Apply(rule.PushDownWrite)
 	switch event := plan.TriggerEventOf(m.kind); {
 	case m.isRewrite: // it fires no triggers
 	case !needsQuery && m.kind == command.Update && a.inlineTriggers():

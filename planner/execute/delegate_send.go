@@ -20,6 +20,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/status"
 )
 
@@ -65,7 +66,7 @@ var errDelegateTooSlow = errors.New("execute: the delegate is too slow")
 
 // mayDelegate makes the checks that do not depend on the statement. A trace needs more details than a reply has.
 func (x *Executor) mayDelegate(settings *stmt.Settings, tx *txn.Transaction) bool {
-	if settings.Delegation == delegation.Off || x.deps.Delegations == nil || x.deps.Trace != nil {
+	if settings.Delegation == delegation.Off || !settings.Rules.Enabled(rule.Delegation) || x.deps.Delegations == nil || x.deps.Trace != nil {
 		return false
 	}
 	cluster := &x.deps.Catalog.Catalog().Cluster
@@ -109,6 +110,7 @@ func (x *Executor) send(ctx context.Context, out *outgoing) (reply *delegation.R
 		defer cancel(nil)
 		defer time.AfterFunc(out.timeout, func() { cancel(errDelegateTooSlow) }).Stop()
 	}
+	rule.Delegation.Record()
 	message := delegation.AppendRequest(make([]byte, 0, 1024), &out.Request)
 	if out.meanwhile != nil {
 		var running sync.WaitGroup

@@ -8,12 +8,16 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
 
 // PruningTest returns the part of a condition that selects subtables of tree. The columns of the tree's top table have the ids
 // from base on. strict is true if the condition is applied after an outer join has added NULLs.
 func (p *Planner) PruningTest(tree *subtable.Node, base logical.ColumnID, cond expr.Expr, strict bool) subtable.Test {
+	if !p.Rules.Enabled(rule.PruneSubtables) {
+		return subtable.Test{}
+	}
 	if _, isAnd := cond.(*expr.And); !isAnd {
 		if expr.HasSubquery(cond) {
 			return subtable.Test{}
@@ -51,6 +55,7 @@ func (p *Planner) PruningTest(tree *subtable.Node, base logical.ColumnID, cond e
 		case len(c.values) == 1 && plan.MixedTimeTypes(key.Type(), c.values[0].Type()):
 			return mixedTimeTest(key, c.op, c.values[0])
 		default:
+			rule.PruneSubtables.Record()
 			return subtable.Test{Op: c.op, Key: key, Values: c.values, Array: c.array}
 		}
 	}

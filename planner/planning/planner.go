@@ -22,6 +22,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/sessionobj"
 	"github.com/ssmr/ssmr/planner/statistics"
@@ -163,6 +164,9 @@ func (pl *Planner) lookUpPlan(key plancache.Key, snap *catalog.Snapshot) *plan.P
 // canReusePlan reports whether planning for this session would produce the same plan. That requires that the same
 // row security policies apply and that its tables have no newer statistics.
 func (pl *Planner) canReusePlan(p *plan.Plan) bool {
+	if !pl.Settings.Derived.Plan.Rules.Apply(rule.CachePlan) {
+		return false
+	}
 	if p.StatsVersion != 0 && pl.Executor.Statistics().ChangedSince(p.StatsVersion, p.Tables...) {
 		return false
 	}

@@ -13,11 +13,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/plancache"
 	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // SharedPlan returns the cached plan for the statement's fingerprint, or nil if there is none.
 func (pl *Planner) SharedPlan(st *prepared.Statement, snap *catalog.Snapshot) *plan.Plan {
-	if len(st.Declared) > 0 {
+	if len(st.Declared) > 0 || !pl.Settings.Derived.Plan.Rules.Enabled(rule.SharePlan) {
 		return nil
 	}
 	plans := pl.Plans
@@ -48,6 +49,7 @@ func (pl *Planner) UseSharedPlan(st *prepared.Statement, snap *catalog.Snapshot)
 	}
 	values, ok := st.Fingerprinted.Values(p.ParamContextTypes, pl.inputFormat())
 	if ok {
+		rule.SharePlan.Record()
 		st.Plan = p
 		st.Snap = snap
 		st.Literals = values

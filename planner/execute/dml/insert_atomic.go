@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // AtomicCreator is an optional dependency that assigns locations to new objects and creates them atomically. This
@@ -39,7 +40,7 @@ func (in *insertExecution) tryAtomicCreate(ctx context.Context) (done bool, err 
 		return false, nil
 	}
 	at, allNew := in.allUnlocated()
-	if !allNew {
+	if !allNew || !in.wr.Settings.Rules.Apply(rule.AtomicCreate) {
 		return false, nil
 	}
 	if err := in.choose(ctx, at); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // lateralMatcher implements joinMatcher for plan.Apply. It reruns the right side for each left row.
@@ -103,12 +104,13 @@ func (r *switchingApplyRows) Used() (use plan.StageUsage) {
 // checkFallback counts a left row, and returns errUseFallback if the fallback has become cheaper.
 func (a *lateralMatcher) checkFallback(ctx context.Context) error {
 	f := a.plan.Fallback
-	if a.runs++; f == nil || a.runs%firstBatch != 0 {
+	if a.runs++; f == nil || a.runs%int64(a.run.firstBatch()) != 0 {
 		return nil
 	}
 	join := f.Stage.(*plan.Join)
 	due, err := a.fallback.due(ctx, a.run, f, join.Right, len(join.LeftKeys) > 0, a.runs)
 	if due {
+		rule.SwitchToFullScan.Record()
 		return errUseFallback
 	}
 	return err
@@ -159,7 +161,7 @@ func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) e
 		}
 	}
 	a.run.releaseValuesTo(made)
-	if a.plan.Deterministic && a.useCache(params) {
+	if a.plan.Deterministic && a.run.Rules.Enabled(rule.CacheResult) && a.useCache(params) {
 		return nil
 	}
 	a.params = params

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // rightFirstProbe starts a join that reads its right side, and builds its Bloom filter if it has one, before it opens the
@@ -66,6 +67,7 @@ func (r *Runtime) buildBloomFilter(ctx context.Context, f *plan.JoinBloomFilter,
 	if r.filters == nil {
 		r.filters = map[*expr.Param]datum.Datum{}
 	}
+	rule.BloomFilter.Record()
 	r.filters[f.Param] = datum.NewBytes(bloom)
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // hashJoinRows is a hash join that builds its table from the right side. The table holds all right rows or, in a
@@ -47,6 +48,7 @@ func (r *Runtime) openJoinOver(s *plan.Join, left Rows) (Rows, error) {
 	if s.LookupParams != nil {
 		j.probe = &lookupProbe{}
 	}
+	rule.HashJoin.RecordIf(s.LookupParams == nil && len(s.LeftKeys) > 0)
 	var err error
 	if left != nil {
 		j.left = left

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // A lookup join reads its left rows in batches. The first batch is small, because a LIMIT may need no more.
@@ -21,6 +22,11 @@ const (
 	// maxUnhashedRows is the number of right rows at which comparing a left row with all of them costs as much as a lookup.
 	maxUnhashedRows = 256
 )
+
+// tinyBatch replaces firstBatch if a test lowers the thresholds.
+const tinyBatch = 3
+
+func (r *Runtime) firstBatch() int { return rule.Threshold(r.Rules, firstBatch, tinyBatch) }
 
 // lookupProbe supplies the left rows of a lookup join. For each batch of left rows, it runs the right side with the
 // batch's keys as parameters.
@@ -42,6 +48,7 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 		if due, err := l.shouldSwitch(ctx, r); err != nil {
 			return nil, false, err
 		} else if due {
+			rule.SwitchToFullScan.Record()
 			r.right.clear()
 			r.switchedAfter, r.probe = l.returned, &streamingProbe{}
 			return r.probe.next(ctx, r)
@@ -64,7 +71,7 @@ func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) (bool, 
 	if r.plan.OneByOne {
 		lookups, few = l.keysLookedUp, firstBatch
 	}
-	if whole == nil || lookups < few {
+	if whole == nil || lookups < rule.Threshold(r.run.Rules, few, 2*tinyBatch) {
 		return false, nil
 	}
 	return l.fallback.due(ctx, r.run, whole, whole.Stage, len(r.plan.LeftKeys) > 0, lookups)
@@ -81,7 +88,7 @@ type fallbackCheck struct {
 // A join that is not hashed would compare each left row with all rows of the stage right, so it switches only if the
 // table is tiny. due then counts those rows, because a table's reported size may be outdated.
 func (c *fallbackCheck) due(ctx context.Context, r *Runtime, f *plan.FullScanFallback, right plan.Stage, hashed bool, lookups int64) (bool, error) {
-	if c.rejected {
+	if c.rejected || !r.Rules.Enabled(rule.SwitchToFullScan) {
 		return false, nil
 	}
 	switch size, known := r.Sources.TableRows(ctx, f.Table); {
@@ -108,7 +115,7 @@ func (c *fallbackCheck) due(ctx context.Context, r *Runtime, f *plan.FullScanFal
 
 // nextSize returns the number of left rows in the next batch.
 func (l *lookupProbe) nextSize(r *hashJoinRows) int {
-	size := int64(max(firstBatch, 2*l.size))
+	size := int64(max(r.run.firstBatch(), 2*l.size))
 	if driver, ok := plan.FirstScan(r.plan.Left); ok && driver.Goal != nil && driver.Goal.Tight {
 		if rest := driver.Goal.Rows(r.run.Env) - l.returned; rest > 0 {
 			size = rest

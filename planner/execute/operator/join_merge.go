@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // mergeJoinMatcher implements joinMatcher for a merge join. Both sides arrive in key order, so it buffers only the
@@ -27,6 +28,7 @@ type mergeJoinMatcher struct {
 }
 
 func (r *Runtime) openMergeJoin(s *plan.Join) (Rows, error) {
+	rule.MergeJoin.Record()
 	m := &mergeJoinMatcher{run: r, plan: s, memory: r.Memory("The join")}
 	m.peers = r.newRowStore(&m.memory)
 	left, err := r.openLeft(s)

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // resultCache memoizes the results of a deterministic correlated subquery or LATERAL item by its arguments, since many outer rows
@@ -43,6 +44,7 @@ func (a *resultCache) find(args []datum.Datum) ([]datum.Datum, bool) {
 	a.lookups++
 	value, known := a.results[string(a.key)]
 	if known {
+		rule.CacheResult.Record()
 		a.hits++
 	}
 	return value, known

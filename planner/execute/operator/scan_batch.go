@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // The first batch of a correlated scan is small, because a LIMIT or a condition may leave most of its keys unused. The
@@ -246,6 +247,7 @@ func (b *scanBatch) load(ctx context.Context, first []datum.Datum) (bool, error)
 		b.size = (len(b.keys) - needed + 1) / batchKeyGrowth
 		return false, err
 	}
+	rule.BatchScan.Record()
 	for i := 0; i < len(b.keys) && b.plan.Order != nil; i++ {
 		if err := datum.Sort(b.run.Env, b.keys[i].rows, func(x, y []datum.Datum) int { return b.run.Compare(x, y, b.plan.Order) }); err != nil {
 			return false, err
@@ -272,7 +274,7 @@ func (b *scanBatch) readRows(ctx context.Context) (complete bool, _ error) {
 	}
 	defer rows.Close()
 	var arena rowArena
-	for range plan.MaxBatchRows + 1 {
+	for range rule.Threshold(r.Rules, plan.MaxBatchRows, 16) + 1 {
 		row, ok, err := rows.Next(ctx)
 		if !ok {
 			return err == nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // subqueryState is the state of one subquery during an execution.
@@ -30,7 +31,7 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 	s := &r.Plan.Subqueries[x.Number]
 	q := &r.subqueries[x.Number]
 	if s.Outer > 0 {
-		if s.Deterministic {
+		if s.Deterministic && r.Rules.Enabled(rule.CacheResult) {
 			if result, known := q.cache.find(args); known {
 				return result[0], nil
 			}

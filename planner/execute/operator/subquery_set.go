@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // subquerySet holds the rows of an uncorrelated ANY or ALL subquery, which are tested against many outer rows.
@@ -24,8 +25,9 @@ type subquerySet struct {
 // collect reads a subquery into a set.
 func (r *Runtime) collect(ctx context.Context, rows Rows, s *plan.Subquery) (*subquerySet, error) {
 	t := &subquerySet{memory: r.Memory("The subquery")}
-	if s.Kind == plan.AnySubquery {
+	if s.Kind == plan.AnySubquery && r.Rules.Enabled(rule.HashSubquery) {
 		t.outer, t.inner = equalities(s.Test)
+		rule.HashSubquery.RecordIf(t.inner != nil)
 	}
 	t.hashed = hashTable{run: r, memory: &t.memory, keys: len(t.inner)}
 	for {

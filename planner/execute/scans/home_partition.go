@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // HomePartition returns the partition that normally stores all objects in the given key ranges: the location of their
@@ -43,7 +44,13 @@ func (sc *Scanner) HomePartition(ctx context.Context, t *catalog.Table, o *plan.
 
 // hasHome reports whether the objects share a home partition and the table is spread over several partitions.
 func (sc *Scanner) hasHome(t *catalog.Table, o *plan.ResolvedKeys) bool {
-	return o.Home && !t.Placement.IsAuto() && len(sc.svc.deps.Catalog.Catalog().Partitions) > 1
+	if !o.Home || t.Placement.IsAuto() || len(sc.svc.deps.Catalog.Catalog().Partitions) <= 1 {
+		return false
+	}
+	// Only one partition may be read for a copy, for a snapshot of that partition, or to confirm a colocated key.
+	from := sc.SnapshotOf(t)
+	required := t.ID.HoldsCopies() || t.InSchemaGroup() || from != nil && from.HomeOnly || o.ColocatedKey != 0
+	return required || sc.Settings.Rules.Apply(rule.HomePartition)
 }
 
 // withinOneGroup reports whether ascending spans lie in one placement group, as the keys of a tenant's lookup join do.

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // maxAttemptResultBytes limits the result that an attempt computes before it returns the first row. A larger result is
@@ -44,6 +45,14 @@ type localAttempt struct {
 	unpinned bool
 }
 
+// rule returns the optimization that the attempt belongs to.
+func (a *localAttempt) rule() rule.Rule {
+	if a.unpinned {
+		return rule.UnpinnedReads
+	}
+	return rule.LocalAttempt
+}
+
 // Runner is the upper layer that runs a statement for TryLocally.
 type Runner interface {
 	// Begin executes or opens the statement. oneCommand is true if the attempt accesses a single key, so that it needs no
@@ -57,6 +66,9 @@ type Runner interface {
 func (sc *Scanner) TryLocally(ctx context.Context, r Runner) (done bool, err error) {
 	attempt, ok := sc.firstAttempt()
 	for ok {
+		if !sc.Settings.Rules.Apply(attempt.rule()) {
+			break
+		}
 		if err := sc.makeAttempt(ctx, r, &attempt); !errors.Is(err, errNotAtHome) {
 			return true, err
 		}

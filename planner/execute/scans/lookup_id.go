@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // maxCurrentGroupKeys is the largest number of keys for which a lookup tries the current placement group. More keys
@@ -82,6 +83,9 @@ func (l idLookup) rowIn(group, key object.ID) object.ID {
 // their hints agree, and otherwise in the current placement group.
 func (l idLookup) guess(ctx context.Context, keys []object.ID) (rowsByKey, error) {
 	rows := make(rowsByKey)
+	if !l.sc.Settings.Rules.Enabled(rule.GroupHint) {
+		return rows, nil
+	}
 	for i, key := range keys {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return nil, err
@@ -123,6 +127,7 @@ func (l idLookup) confirmed(rows rowsByKey) {
 	for key, row := range rows {
 		l.sc.svc.hints.Put(key, l.table.DirectoryID(row))
 	}
+	rule.GroupHint.RecordIf(len(rows) > 0)
 	l.sc.svc.hints.hits.Add(int64(len(rows)))
 }
 

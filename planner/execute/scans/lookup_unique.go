@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // This file finds a row by a secondary unique key without its index entry, which is usually in another partition. A row hint maps
@@ -15,7 +16,7 @@ import (
 
 // usesRowHint reports whether the statement may guess the row of an access.
 func (sc *Scanner) usesRowHint(a *plan.Access) bool {
-	if !a.BySecondaryKey() || sc.Tx.ValidatesReads() || sc.Tx.Wrote(a.Table) || sc.Plan.CallsVolatile {
+	if !a.BySecondaryKey() || sc.Tx.ValidatesReads() || sc.Tx.Wrote(a.Table) || sc.Plan.CallsVolatile || !sc.Settings.Rules.Enabled(rule.RowHint) {
 		return false
 	}
 	p := sc.Plan.ExecutedPlan()
@@ -42,6 +43,7 @@ func (sc *Scanner) hintedRow(a *plan.Access, entry object.ID) object.ID {
 	if row == "" || row.Table() != a.Table.ID {
 		return ""
 	}
+	rule.RowHint.Record()
 	return row
 }
 

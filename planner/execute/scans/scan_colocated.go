@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/rule"
 )
 
 // errNotColocated means that a partition cannot join colocated tables, because part of a placement group is in
@@ -32,6 +33,7 @@ func (sc *Scanner) openColocated(s *plan.Colocated) (operator.Rows, error) {
 		r.separate = true
 		return r, nil
 	}
+	rule.ColocatedJoin.Record()
 	var err error
 	r.rows, err = sc.Run.Open(s.Joined)
 	return r, err
