@@ -1,0 +1,159 @@
+package compose
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Carrier is the way in which a statement reaches the server.
+type Carrier string
+
+// The carriers. Those that can keep a plan run the statement twice, with different parameters, settings and roles.
+const (
+	Simple          Carrier = "simple"
+	Prepared        Carrier = "prepared"
+	SQLFunction     Carrier = "SQL function"
+	PLpgSQLFunction Carrier = "PL/pgSQL function"
+	PLpgSQLLoop     Carrier = "PL/pgSQL loop"
+	Cursor          Carrier = "cursor"
+	Explain         Carrier = "EXPLAIN"
+	ExplainAnalyze  Carrier = "EXPLAIN ANALYZE"
+)
+
+func (c Carrier) isFunction() bool {
+	return c == SQLFunction || c == PLpgSQLFunction || c == PLpgSQLLoop
+}
+
+func (c Carrier) keepsPlan() bool { return c == Prepared || c.isFunction() }
+
+// Transaction is the kind of transaction in which a statement runs.
+type Transaction string
+
+// The kinds of transactions.
+const (
+	Autocommit Transaction = "autocommit"
+	Committed  Transaction = "committed"
+	RolledBack Transaction = "rolled back"
+	// Savepoint runs the statement after another write and a savepoint, and then rolls back to the savepoint.
+	Savepoint Transaction = "savepoint"
+)
+
+// Statement is a generated statement with the circumstances in which it runs.
+type Statement struct {
+	Carrier     Carrier
+	Transaction Transaction
+
+	tree        *node
+	returnsRows bool
+	writes      bool     // the text has a write or a writing function
+	errors      []string // the SQLSTATEs that rows may cause
+	isolation   string   // the clause of BEGIN
+	executions  []execution
+}
+
+// execution has the values that differ between the executions of a statement.
+type execution struct {
+	role         string
+	tenant       int    // the setting app.tenant
+	user         string // the setting app.user
+	number       int    // $1
+	text         string // $2
+	earlierWrite string // precedes the savepoint
+}
+
+const (
+	asOwner             = "SET ROLE " + owner
+	rollbackToSavepoint = "ROLLBACK TO before"
+	preparedName        = "composed"
+)
+
+// SQL returns the statement without its carrier. It may have the parameters $1 and $2.
+func (st *Statement) SQL() string { return st.tree.String() }
+
+// function returns the name of the function that carries the statement, and its result type. Each result type has its
+// own name, so that CREATE OR REPLACE always works.
+func (st *Statement) function() (name, result string) {
+	switch {
+	case st.returnsRows:
+		return "carry_rows", "TABLE (" + resultColumns + ")"
+	case st.Carrier == SQLFunction:
+		return "carry_void", "void"
+	}
+	return "carry_count", "int"
+}
+
+// definition returns the statement that creates the carrying function.
+func (st *Statement) definition() string {
+	language, body := "plpgsql", ""
+	switch {
+	case st.Carrier == SQLFunction:
+		language, body = "sql", st.SQL()
+	case st.Carrier == PLpgSQLLoop:
+		body = "BEGIN FOR c1, c2, c3 IN " + st.SQL() + " LOOP RETURN NEXT; END LOOP; END"
+	case st.returnsRows:
+		body = "BEGIN RETURN QUERY " + st.SQL() + "; END"
+	default:
+		body = "DECLARE n int; BEGIN " + st.SQL() + "; GET DIAGNOSTICS n = ROW_COUNT; RETURN n; END"
+	}
+	volatility := "STABLE"
+	if st.writes || strings.Contains(body, " FOR UPDATE") || strings.Contains(body, " FOR SHARE") {
+		volatility = "VOLATILE"
+	}
+	name, result := st.function()
+	return fmt.Sprintf("CREATE OR REPLACE FUNCTION %s(int, text) RETURNS %s %s LANGUAGE %s AS $$ %s $$", name, result, volatility, language, body)
+}
+
+// opening returns the statements that precede an execution.
+func (st *Statement) opening(e execution) []string {
+	settings := []string{"SET ROLE " + e.role, fmt.Sprintf("SET app.tenant = %d", e.tenant), fmt.Sprintf(`SET "app.user" = %s`, e.user)}
+	switch st.Transaction {
+	case Autocommit:
+		return settings
+	case Savepoint:
+		return append(append([]string{"BEGIN" + st.isolation, asOwner, e.earlierWrite}, settings...), "SAVEPOINT before")
+	}
+	return append([]string{"BEGIN" + st.isolation}, settings...)
+}
+
+// commands returns the statements of an execution. Their rows together are its result.
+func (st *Statement) commands(e execution) []string {
+	arguments := fmt.Sprintf("(%d, '%s')", e.number, e.text)
+	if st.Carrier.isFunction() {
+		name, _ := st.function()
+		return []string{"SELECT * FROM " + name + arguments}
+	}
+	text := strings.NewReplacer(numberParameter, fmt.Sprint(e.number), textParameter, "'"+e.text+"'::text").Replace(st.SQL())
+	switch st.Carrier {
+	case Prepared:
+		return []string{"EXECUTE " + preparedName + arguments}
+	case Cursor:
+		return []string{"DECLARE c CURSOR FOR " + text, "FETCH 2 FROM c", "FETCH ALL FROM c"}
+	case Explain, ExplainAnalyze:
+		return []string{string(st.Carrier) + " " + text}
+	}
+	return []string{text}
+}
+
+// String returns a script for psql that is equivalent to running the statement, except that it does not restore rows.
+func (st *Statement) String() string {
+	var lines []string
+	switch {
+	case st.Carrier.isFunction():
+		lines = append(lines, asOwner, st.definition())
+	case st.Carrier == Prepared:
+		lines = append(lines, "PREPARE "+preparedName+"(int, text) AS "+st.SQL())
+	}
+	for _, e := range st.executions {
+		lines = append(lines, strings.Join(st.opening(e), "; "))
+		lines = append(lines, st.commands(e)...)
+		switch st.Transaction {
+		case Committed:
+			lines = append(lines, "COMMIT")
+		case RolledBack:
+			lines = append(lines, "ROLLBACK")
+		case Savepoint:
+			lines = append(lines, rollbackToSavepoint+"; ROLLBACK")
+		}
+	}
+	return strings.Join(lines, ";\n") + ";"
+}
