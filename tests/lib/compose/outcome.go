@@ -13,6 +13,7 @@ const (
 	uniqueViolation       = "23505"
 	insufficientPrivilege = "42501"
 	checkOptionViolation  = "44000"
+	conflictNotInView     = "55000"
 	raiseException        = "P0001"
 )
 

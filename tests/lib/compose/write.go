@@ -86,6 +86,9 @@ func (g *generator) insert(s scope, t target) (*node, scope) {
 	case upsert && g.chance(25):
 		conflict = sql(" ON CONFLICT DO NOTHING")
 	case upsert:
+		if t.view != "" {
+			g.mayRaise(conflictNotInView)
+		}
 		both := s.and(t.row, relation{name: "excluded"})
 		condition := g.sometimes(40, func() *node { return where(g.condition(both)) })
 		conflict = sql(" ON CONFLICT (?) DO UPDATE SET ??", t.key, g.assignments(both, t, false), condition)
