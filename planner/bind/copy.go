@@ -148,7 +148,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	if _, err := b.useRowRoutines(t); err != nil {
 		return nil, err
 	}
-	if err := b.security.secureInsert(n, false); err != nil {
+	if n.Security, err = b.security.newRowChecks(t, catalog.InsertRows, false); err != nil {
 		return nil, err
 	}
 	b.builder.registerPushdown(&n.Program)

@@ -31,10 +31,8 @@ type dmlBinder struct {
 	builder    *planBuilder
 	optimizer  *optimize.Planner
 
-	// hasCheckOption is true if a CHECK OPTION is set on the view that is being resolved as a write target, or on an
-	// enclosing view through which the write reached it.
-	hasCheckOption bool
-	cascades       []plan.Cascade // see noteWrite
+	mergeActions []ast.Statement // the statements that the WHEN clauses of a MERGE were rewritten to
+	cascades     []plan.Cascade  // see noteWrite
 }
 
 // selectStatement binds a top-level SELECT or VALUES statement.

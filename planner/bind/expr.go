@@ -39,9 +39,9 @@ type ClauseContext struct {
 	// Sequences, if not nil, collects the string literals that name sequences in calls of nextval and related
 	// functions.
 	Sequences *[]*ast.Literal
-	// uncorrelatedOnly restricts the clause to subqueries that run once per statement rather than once per row. IN
-	// and EXISTS are rewritten into that form if possible.
-	uncorrelatedOnly bool
+	// prefersArrays binds IN, ANY and ALL with an uncorrelated subquery as a comparison with an array, which partitions can
+	// evaluate.
+	prefersArrays bool
 	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
 	// used only for an error hint.
 	hintTable *catalog.Table

@@ -94,32 +94,14 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if n.Program.Project, n.Returning = project, columns != nil; asks {
 		n.Program.Project = columnsIn(project)
 	}
-	if err := target.asOwner(func() error { return b.security.secureInsert(n, r.read || ins.reads) }); err != nil {
+	if err := ins.addChecks(n, r.read || ins.reads); err != nil {
 		return nil, err
 	}
-	if n.Updates != nil {
-		n.Updates.Visible = ins.viewChecks
-	} else {
-		n.Program.Checks = append(n.Program.Checks, ins.viewChecks...)
-	}
-	switch {
-	case n.Conflict == command.ConflictFails:
-		n.Security = append(n.Security, target.checks...)
-	case !target.correlatedChecks: // only the partitions know which rows get written
-		n.Program.Checks = append(n.Program.Checks, target.checks...)
-	case n.Updates != nil:
-		n.Updates.Checks = target.checks
-	default:
-		return nil, pgerror.NotSupported("ON CONFLICT DO NOTHING through a view whose CHECK OPTION has a subquery that depends on the row in this way").
-			WithHint("%s", errCorrelatedSubquery().Hint)
-	}
-	checkUpsertOnCoordinator(n)
 	if err := b.routeInsert(n); err != nil {
 		return nil, err
 	}
 	b.builder.registerPushdown(&n.Program)
 	if n.Updates != nil {
-		n.Updates.Program.Checks = n.Program.Checks
 		b.builder.registerPushdown(&n.Updates.Program)
 	}
 	p := &plan.Plan{Tag: "INSERT", Columns: columns, Domains: domains, Cacheable: true, Root: n}
@@ -137,12 +119,31 @@ type insertBinder struct {
 	target  *writeTarget // the table or view that the statement names
 	targets []int        // the table column for each supplied value, in order
 	reads   bool         // ON CONFLICT reads columns, because it has a conflict target
-	// viewChecks holds the WHERE conditions of the views that the INSERT writes through. ON CONFLICT DO UPDATE
-	// checks the existing row against them.
-	viewChecks   []command.RowCheck
+	// updateChecks holds the checks of ON CONFLICT DO UPDATE: those of row security, and the WHERE conditions of the views that
+	// the INSERT writes through, which the existing row must meet.
+	updateChecks []command.RowCheck
 	rowsNeedNode bool // see catalog.Table.RowsNeedNode
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
+}
+
+// addChecks adds the checks of row security and the check options of views to p. If reads is true, the statement reads columns.
+func (n *insertBinder) addChecks(p *plan.Insert, reads bool) error {
+	err := n.target.asOwner(func() (err error) {
+		p.Security, err = n.binder.security.newRowChecks(n.table, catalog.InsertRows, reads)
+		return err
+	})
+	switch options := n.target.checks; {
+	case p.Conflict == command.ConflictFails:
+		p.Security = append(p.Security, options...)
+	case p.Updates != nil:
+		p.CheckOptions, p.Updates.Checks = options, slices.Concat(n.updateChecks, options)
+	case canPushDownChecks(options): // the partitions decide which rows are written
+		p.Program.Checks = slices.Concat(n.updateChecks, options)
+	default:
+		p.CheckOptions = options
+	}
+	return err
 }
 
 // defaultOf returns the default of a column, preferring a default set on a target view. The expression is decoded

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
-	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/rule"
 )
@@ -62,16 +61,22 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	if err != nil {
 		return err
 	}
+	err = n.target.asOwner(func() (err error) {
+		n.updateChecks, err = n.binder.security.upsertChecks(n.table)
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	for _, check := range n.target.conditions {
 		check.Existing = true
-		n.viewChecks = append(n.viewChecks, check)
+		n.updateChecks = append(n.updateChecks, check)
 		n.binder.subqueries.markRepeated(check.Cond) // CHECK OPTION may evaluate the same subqueries
-		inPlace = inPlace && optimize.CanPushDown(check.Cond)
 	}
 	n.binder.noteWrite(n.table, catalog.UpdateEvent, a.allAssignments())
 	inPlace = inPlace && n.table.Division == nil && !n.table.HasTriggers(catalog.InsertEvent|catalog.UpdateEvent)
 	inPlace = inPlace && n.binder.config.Rules.Apply(rule.PushDownUpsert)
-	if inPlace && !a.needsCoordinator(where) && !n.target.correlatedChecks && !n.rowsNeedNode && !policiesCallRoutines(n.table) {
+	if inPlace && !a.needsCoordinator(where) && canPushDownChecks(n.updateChecks) && !n.rowsNeedNode {
 		p.Program.ConflictFilter = where
 		p.Program.Set, err = plan.WithGenerated(n.table, a.nonKeyAssignments())
 		return err

@@ -54,16 +54,13 @@ func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 	if m.table, err = b.names.lookupWritable(s.Table.Name); err != nil {
 		return nil, err
 	}
-	if b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) {
-		return nil, pgerror.NotSupported("MERGE into a table with row level security").At(s.Table.Position())
-	}
 	if err := b.checkMergeTarget(m.table, &s.Table); err != nil {
 		return nil, err
 	}
 	if err := m.addQueries(); err != nil {
 		return nil, err
 	}
-	b.ctes.isMerge = true
+	b.ctes.isMerge, b.mergeActions = true, m.actions
 	if join, ok := s.Source.(*ast.Join); ok && join.Alias == "" {
 		b.ctes.mergeJoin = &mergeSourceJoin{join: join}
 	}
@@ -82,6 +79,7 @@ type mergeRewriter struct {
 	target    string // target and source are the names or aliases that the WHEN clauses use
 	source    string
 	with      *ast.With
+	actions   []ast.Statement // the statements of the WHEN clauses
 	// The names of the data-modifying WITH queries. Deletes run first and inserts last, so that keys are freed
 	// before they are reused.
 	deletes, updates, inserts []string
@@ -204,6 +202,7 @@ func (m *mergeRewriter) clause(c *ast.MergeClause, number int) error {
 	}
 	name := mergeClause + strconv.Itoa(number)
 	m.add(name, q)
+	m.actions = append(m.actions, q)
 	switch {
 	case c.Delete:
 		m.deletes = append(m.deletes, name)

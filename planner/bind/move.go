@@ -7,6 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -47,20 +49,11 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 	m := &plan.Move{Table: t}
 	var where expr.Expr
 	if s.Where != nil {
-		nodes := b.optimizer.SubqueryCount()
-		if where, err = b.moveCondition(s.Where, sc); err == nil && hasCorrelatedSubquery(where) {
-			b.optimizer.TruncateSubqueries(nodes)
-			where, err = b.moveCondition(conditionAsSubquery(s, t), sc)
-		}
-		if err != nil {
+		if where, err = b.moveCondition(s.Where, sc); err != nil {
 			return nil, err
 		}
 	}
-	secure, err := b.security.visibilityCondition(t, catalog.SelectRows)
-	if err != nil {
-		return nil, err
-	}
-	if m.Access, err = b.optimizer.ChooseAccess(&m.Program, t, secure, where); err != nil {
+	if err := b.chooseMoveAccess(m, where); err != nil {
 		return nil, err
 	}
 	if err := b.destination(s, m); err != nil {
@@ -70,23 +63,59 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
 }
 
-// moveCondition binds the WHERE clause of a MOVE. Partitions evaluate the clause, so its subqueries are made
-// uncorrelated if possible and run once beforehand.
+// moveCondition binds the WHERE clause of a MOVE.
 func (b *dmlBinder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
-	if x, err := b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, uncorrelatedOnly: true}); err == nil {
-		return x, nil
-	}
-	return b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc})
+	return b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, prefersArrays: true})
 }
 
-// conditionAsSubquery rewrites the condition of a MOVE as "key IN (SELECT key FROM table WHERE condition)". It is
-// used if partitions cannot evaluate the condition themselves.
-func conditionAsSubquery(s *ast.Move, t *catalog.Table) ast.Expr {
-	key := &ast.ColumnRef{Parts: []string{"ctid"}}
-	if len(t.PrimaryKey) == 1 {
-		key.Parts[0] = t.Columns[t.PrimaryKey[0]].Name
+// chooseMoveAccess makes m find the visible rows that satisfy where, which may be nil. If partitions cannot evaluate a
+// condition, a subquery finds the keys of the rows first.
+func (b *dmlBinder) chooseMoveAccess(m *plan.Move, where expr.Expr) error {
+	secure, err := b.security.visibilityCondition(m.Table, catalog.SelectRows)
+	if err != nil {
+		return err
 	}
-	return &ast.In{X: key, Query: &ast.Select{Items: []ast.SelectItem{{Expr: key}}, From: []ast.TableExpr{&s.Table}, Where: s.Where}}
+	pushed, kept, err := optimize.SplitFilter(where)
+	if err != nil {
+		return err
+	}
+	if kept != nil || optimize.FiltersOnCoordinator(secure) {
+		if secure, err = b.amongMatchingKeys(m.Table, secure, where); err != nil {
+			return err
+		}
+		if where = pushed; !plan.IsRepeatable(pushed) { // the terms only narrow the search
+			where = nil
+		}
+	}
+	m.Access, err = b.optimizer.ChooseAccess(&m.Program, m.Table, secure, where)
+	return err
+}
+
+// amongMatchingKeys returns the condition "key = ANY (ARRAY(SELECT key FROM t WHERE condition))". secure is the row security
+// filter of t. Both conditions may be nil.
+func (b *dmlBinder) amongMatchingKeys(t *catalog.Table, secure, where expr.Expr) (_ expr.Expr, err error) {
+	key := func(base logical.ColumnID) expr.Expr {
+		columns := make([]expr.Expr, len(t.PrimaryKey))
+		for i, k := range t.PrimaryKey {
+			columns[i] = expr.NewColumn(base+k, t.Columns[k].Type, t.Columns[k].Name)
+		}
+		if len(columns) == 1 && !columns[0].Type().IsArray() {
+			return columns[0]
+		}
+		return mustFunction("row_key", columns...)
+	}
+	base := b.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
+	q := &logical.Select{From: &logical.Table{Base: base, Table: t, RowSecurityFilter: secure}, Output: []logical.Column{{Expr: key(base)}}}
+	if where != nil {
+		if q.Where, err = expr.MapColumns(where, func(i int) int { return base + i }); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := b.subqueries.uncorrelatedArray(q, key(base).Type())
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewAnyAll(key(0), "=", keys, false)
 }
 
 // destination binds the TO clause of a MOVE and projects the columns that are needed to move each row.

@@ -60,11 +60,7 @@ func (b *dmlBinder) searchPlacementGroups(s *ast.Move, tag string, complete func
 			}
 			b.requireConditionColumns(t, own)
 		}
-		secure, err := b.security.visibilityCondition(t, catalog.SelectRows) // only visible rows select a placement group, but all of its rows move
-		if err != nil {
-			return nil, err
-		}
-		if m.Access, err = b.optimizer.ChooseAccess(&m.Program, t, secure, own); err != nil {
+		if err := b.chooseMoveAccess(m, own); err != nil { // only visible rows select a placement group, but all of its rows move
 			return nil, err
 		}
 		if err := complete(s, m); err != nil {
@@ -93,6 +89,7 @@ func (b *dmlBinder) placementGroupCondition(t *catalog.Table, s *ast.Move) (expr
 	if err != nil {
 		return nil, err
 	}
+	b.subqueries.markRepeated(where) // each table of the placement groups is searched
 	return where, checkPlacementGroupCondition(t, where, s)
 }
 

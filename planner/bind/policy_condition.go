@@ -4,15 +4,14 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
 // A row security condition that contains subqueries is stored as text and bound again for each statement, because
-// the tables that it reads are subject to the privileges and row security policies of the executing role. Its
-// subqueries run once, before the statement, so that partitions can evaluate the condition.
+// the tables that it reads are subject to the privileges and row security policies of the executing role. Each use
+// of the condition gets its own subqueries, because the optimizer may turn them into joins.
 
 // policyExpr binds a row security condition over the rows of t. Names from the enclosing statement are not visible
 // in it.
@@ -24,7 +23,7 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	rows := RowScope(t)
 	n.restoreNames(rows.relations[0], t, ast.TableName{Name: n.tables[0].Name})
 	noParams := pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a policy expression")
-	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: rows, uncorrelatedOnly: true, NoParams: noParams})
+	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: rows, NoParams: noParams})
 	if err == nil {
 		x, err = b.folder.Fold(x)
 	}
@@ -34,63 +33,27 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	if len(b.exprs.params.Types()) > 0 {
 		return nil, noParams
 	}
-	if hasCorrelatedSubquery(x) {
-		return nil, errCorrelatedSubquery()
-	}
 	if n.recording {
 		n.noteColumns(b.privileges.required)
 	}
 	return x, nil
 }
 
-// hasCorrelatedSubquery reports whether x contains a subquery that must run for each row.
-func hasCorrelatedSubquery(x expr.Expr) (perRow bool) {
-	expr.Walk(x, func(x expr.Expr) bool {
-		q, ok := x.(*expr.Subquery)
-		perRow = perRow || ok && len(q.Args) > 0
-		return !perRow
-	})
-	return perRow
-}
-
-func errCorrelatedSubquery() *pgerror.Error {
-	return pgerror.NotSupported("a subquery in a policy that depends on the row in this way").
-		WithHint("Use column IN (SELECT ...) or EXISTS (SELECT ... WHERE other = column AND ...).")
-}
-
-// policyConditionKey identifies a row security condition as bound for one role. The condition's subqueries are
-// subject to that role's privileges and policies, so the result cannot be reused for another role.
-type policyConditionKey struct {
-	condition *catalog.StoredExpr
-	ownerView object.OID // see Privileges.ownerView
-}
-
-// setAsideConditions replaces the cache of bound row security conditions with an empty one, so that each condition
-// is bound again. The returned function restores the previous cache.
-func (b *rowSecurityBinder) setAsideConditions() (restore func()) {
-	around := b.conditions
-	b.conditions = nil
-	return func() { b.conditions = around }
-}
-
-// policyCondition returns a stored row security condition as an expression over t's rows. It returns nil if c is
-// nil.
+// policyCondition returns a stored row security condition as an expression over t's rows.
 func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredExpr) (expr.Expr, error) {
-	key := policyConditionKey{c, b.privileges.ownerView}
 	switch {
-	case c == nil:
-		return nil, nil
 	case c.Names == nil:
 		if err := b.budget.reserveMemory(len(c.Expr) * encodedBytes); err != nil {
 			return nil, err
 		}
 		return b.exprs.decodeStored(c.Expr)
-	case b.conditions[key] != nil:
-		return b.conditions[key], nil
 	case slices.Contains(b.views.expanding, t):
 		return nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.Name)
 	case len(b.views.expanding) == maxExpansionDepth:
 		return nil, pgerror.New("54001", "row security policies are nested more than %d levels deep", maxExpansionDepth)
+	}
+	if err := b.budget.countView(); err != nil { // each level of nested policies can multiply the work
+		return nil, err
 	}
 	b.views.expanding = append(b.views.expanding, t)
 	defer func() { b.views.expanding = b.views.expanding[:len(b.views.expanding)-1] }()
@@ -105,15 +68,5 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 		return nil, WithoutPosition(err)
 	}
 	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.views.relabeler.watch(&storedNames{tables: c.Names, uses: c.Uses}, b.views.expanding), expr.NewLiteralParser(b.views.storedTextFormat()))
-	if err != nil {
-		return nil, WithoutPosition(err)
-	}
-	if is, ok := x.(*expr.BoolTest); ok && is.Truth == expr.IsTrue && !is.Not {
-		x = is.Arg // IS TRUE is redundant, because only true admits a row
-	}
-	if b.conditions == nil {
-		b.conditions = map[policyConditionKey]expr.Expr{}
-	}
-	b.conditions[key] = x
-	return x, nil
+	return x, WithoutPosition(err)
 }

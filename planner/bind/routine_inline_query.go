@@ -110,7 +110,6 @@ func (b *queryBinder) functionQuery(r *catalog.Routine, call *expr.RoutineCall, 
 	literals := expr.NewLiteralParser(format)
 	defer b.views.enterStoredText(names, literals)()
 	defer b.privileges.actAsOwner(0)()
-	defer b.security.setAsideConditions()()
 	caller, collation, volatile := b.config.Routine, b.exprs.collations.inputs, b.exprs.callsVolatile
 	defer func() {
 		b.config.Routine, b.exprs.collations.inputs, b.exprs.callsVolatile = caller, collation, volatile || b.exprs.callsVolatile

@@ -4,11 +4,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/optimize"
-	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
 
@@ -87,27 +84,4 @@ func defaultRoutines(snap *catalog.Snapshot, r catalog.ReferencingKey) (calls []
 		}
 	}
 	return calls
-}
-
-// hasUnpushableRoutine reports whether x calls a user-defined function and cannot be pushed down, for any reason.
-func hasUnpushableRoutine(x expr.Expr) bool { return expr.HasRoutine(x) && !optimize.CanPushDown(x) }
-
-func checkHasUnpushableRoutine(c command.RowCheck) bool { return hasUnpushableRoutine(c.Cond) }
-
-// policiesCallRoutines reports whether a row security policy of t may call a user-defined function.
-func policiesCallRoutines(t *catalog.Table) bool {
-	calls := func(c *catalog.StoredExpr) bool {
-		return c != nil && (expr.StoredRoutines(c.Expr) != nil || slices.ContainsFunc(c.Uses, func(u catalog.NameReference) bool { return u.Routine != 0 }))
-	}
-	return t.Security.Enabled && slices.ContainsFunc(t.Security.Policies, func(p catalog.RowSecurityPolicy) bool { return calls(p.Using) || calls(p.Check) })
-}
-
-// checkUpsertOnCoordinator moves the row security checks of ON CONFLICT DO UPDATE from the partitions to the coordinator,
-// if the partitions cannot evaluate them.
-func checkUpsertOnCoordinator(n *plan.Insert) {
-	if n.Updates == nil || !slices.ContainsFunc(n.Program.Checks, checkHasUnpushableRoutine) {
-		return
-	}
-	n.Updates.Visible = slices.Concat(n.Program.Checks, n.Updates.Visible)
-	n.Updates.Checks, n.Program.Checks = slices.Concat(n.Program.Checks, n.Updates.Checks), nil
 }

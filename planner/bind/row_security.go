@@ -33,7 +33,6 @@ type rowSecurityBinder struct {
 	// dependsOnOwner is true if row-level security was evaluated for a view's owner. The owner can change, so the
 	// plan must not be cached.
 	dependsOnOwner bool
-	conditions     map[policyConditionKey]expr.Expr // the conditions bound so far
 
 	tenantGroupsName string                  // the result of tenantGroups
 	hasTenants       map[*catalog.Table]bool // the results of relativesHaveTenants, by the root of the tree
@@ -78,42 +77,43 @@ func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, e
 	return actor, nil
 }
 
-// secureModify applies row security policies to an UPDATE or DELETE. It returns the policies' filter on existing
-// rows and stores the checks on new rows in m. If reads is true, the statement reads columns, so the SELECT policies
-// apply as well.
-func (b *rowSecurityBinder) secureModify(m *plan.Modify, reads bool) (expr.Expr, error) {
-	commands := []catalog.RowSecurityCommand{catalog.DeleteRows}
-	if m.Kind == command.Update {
-		commands[0] = catalog.UpdateRows
-		which := []rowCheckSpec{{command: catalog.UpdateRows}}
-		if reads {
-			which = append(which, rowCheckSpec{command: catalog.SelectRows, using: true})
-		}
-		var err error
-		if m.Program.Checks, err = b.writeChecks(m.Table, which...); err != nil {
-			return nil, err
-		}
-	}
+// modifyFilter returns the policies' filter on the rows that an UPDATE or DELETE finds. If reads is true, the statement reads
+// columns, so the SELECT policies apply as well.
+func (b *rowSecurityBinder) modifyFilter(t *catalog.Table, kind command.WriteKind, reads bool) (expr.Expr, error) {
 	if reads {
-		commands = append(commands, catalog.SelectRows)
+		return b.policyFilter(t, policyCommand(kind), catalog.SelectRows)
 	}
-	return b.policyFilter(m.Table, commands...)
+	return b.policyFilter(t, policyCommand(kind))
 }
 
-// secureInsert sets the row security checks for the rows that an INSERT adds, and for those that ON CONFLICT DO
-// UPDATE changes. If reads is true, the statement reads columns, so new rows must also pass the SELECT policies.
-func (b *rowSecurityBinder) secureInsert(n *plan.Insert, reads bool) (err error) {
-	which := []rowCheckSpec{{command: catalog.InsertRows}}
+// policyCommand returns the command whose policies apply to an UPDATE or DELETE.
+func policyCommand(kind command.WriteKind) catalog.RowSecurityCommand {
+	if kind == command.Update {
+		return catalog.UpdateRows
+	}
+	return catalog.DeleteRows
+}
+
+// newRowChecks returns the checks for the new rows of an INSERT or UPDATE. If reads is true, the statement reads columns, so
+// new rows must also pass the SELECT policies.
+func (b *rowSecurityBinder) newRowChecks(t *catalog.Table, c catalog.RowSecurityCommand, reads bool) ([]command.RowCheck, error) {
+	which := []rowCheckSpec{{command: c}}
 	if reads {
 		which = append(which, rowCheckSpec{command: catalog.SelectRows, using: true})
 	}
-	if n.Security, err = b.writeChecks(n.Table, which...); err != nil || n.Conflict != command.ConflictUpdates {
-		return err
-	}
-	n.Program.Checks, err = b.writeChecks(n.Table,
+	return b.writeChecks(t, which...)
+}
+
+// upsertChecks returns the checks for the old and the new version of a row that ON CONFLICT DO UPDATE changes.
+func (b *rowSecurityBinder) upsertChecks(t *catalog.Table) ([]command.RowCheck, error) {
+	return b.writeChecks(t,
 		rowCheckSpec{command: catalog.UpdateRows, using: true, existing: true}, rowCheckSpec{command: catalog.SelectRows, using: true, existing: true},
 		rowCheckSpec{command: catalog.UpdateRows}, rowCheckSpec{command: catalog.SelectRows, using: true})
-	return err
+}
+
+// canPushDownChecks reports whether partitions can evaluate all checks.
+func canPushDownChecks(checks []command.RowCheck) bool {
+	return !slices.ContainsFunc(checks, func(c command.RowCheck) bool { return !optimize.CanPushDown(c.Cond) })
 }
 
 // visibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
@@ -128,45 +128,25 @@ func (b *rowSecurityBinder) visibilityCondition(t *catalog.Table, commands ...ca
 
 // policyFilter is like visibilityCondition, but ignores the session's tenant.
 func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	actor, err := b.restrictedActor(t)
-	if actor == nil || err != nil {
+	which := make([]rowCheckSpec, len(commands))
+	for i, c := range commands {
+		which[i] = rowCheckSpec{command: c, using: true}
+	}
+	checks, err := b.policyChecks(t, which...)
+	if checks == nil || err != nil {
 		return nil, err
 	}
-	var all []expr.Expr
-	for _, c := range commands {
-		permissive, restrictive := actor.RowSecurityPolicies(t, c)
-		either, err := b.combinePermissive(t, permissive, usingOf)
-		if err != nil {
-			return nil, err
-		}
-		if either != nil {
-			for _, p := range restrictive {
-				x, err := b.policyCondition(t, p.Using)
-				if err != nil {
-					return nil, err
-				}
-				if x != nil {
-					all = append(all, x)
-				}
+	var terms []expr.Expr
+	for _, restrictive := range []bool{true, false} { // a restrictive policy may guard the others against errors
+		for _, c := range checks {
+			if restrictive == (c.Policy != "") {
+				terms = append(terms, c.Cond)
 			}
-		} else {
-			either = expr.NewBool(false)
-		}
-		all = append(all, either)
-	}
-	b.filtersOnCoordinator = b.filtersOnCoordinator || slices.ContainsFunc(all, optimize.CallsRoutineByRow)
-	return expr.NewAnd(dedupeConditions(all)...)
-}
-
-// dedupeConditions removes duplicates, which arise if one policy applies to two commands.
-func dedupeConditions(list []expr.Expr) []expr.Expr {
-	kept := list[:0]
-	for _, x := range list {
-		if !slices.ContainsFunc(kept, func(have expr.Expr) bool { return expr.Same(have, x) }) {
-			kept = append(kept, x)
 		}
 	}
-	return kept
+	filter, err := expr.NewAnd(terms...)
+	b.filtersOnCoordinator = b.filtersOnCoordinator || optimize.FiltersOnCoordinator(filter)
+	return filter, err
 }
 
 // rowCheckSpec selects the row security policies that a written row must satisfy.
@@ -177,67 +157,78 @@ type rowCheckSpec struct {
 	using, existing bool
 }
 
-// writeChecks returns the row security checks for the rows that a statement writes to t.
+// conditions returns the conditions that w selects from the policies, and the names of the policies that have one.
+func (w rowCheckSpec) conditions(policies []*catalog.RowSecurityPolicy) (list []*catalog.StoredExpr, names []string) {
+	for _, p := range policies {
+		c := p.Using
+		if !w.using && p.Check != nil {
+			c = p.Check
+		}
+		if c != nil {
+			list, names = append(list, c), append(names, p.Name)
+		}
+	}
+	return list, names
+}
+
+// writeChecks returns the checks of the session's tenant and of row security for the rows that a statement writes to t.
 func (b *rowSecurityBinder) writeChecks(t *catalog.Table, which ...rowCheckSpec) ([]command.RowCheck, error) {
-	checks, err := b.tenantChecks(t, which)
+	tenant, err := b.tenantChecks(t, which)
 	if err != nil {
 		return nil, err
 	}
+	policies, err := b.policyChecks(t, which...)
+	return append(tenant, policies...), err
+}
+
+// policyChecks returns one check for the permissive policies that each element of which selects, followed by one for each
+// restrictive policy. It omits the checks that repeat an earlier one, because a policy may apply to several commands. It returns
+// nil if row security does not apply.
+func (b *rowSecurityBinder) policyChecks(t *catalog.Table, which ...rowCheckSpec) (checks []command.RowCheck, _ error) {
 	actor, err := b.restrictedActor(t)
 	if actor == nil || err != nil {
-		return checks, err
+		return nil, err
+	}
+	var sources [][]*catalog.StoredExpr // of each check
+	add := func(check command.RowCheck, alternatives []*catalog.StoredExpr) (err error) {
+		for i := range checks {
+			if checks[i].Existing == check.Existing && slices.Equal(sources[i], alternatives) {
+				return nil
+			}
+		}
+		check.Cond, err = b.anyCondition(t, alternatives)
+		checks, sources = append(checks, check), append(sources, alternatives)
+		return err
 	}
 	for _, w := range which {
-		condition := checkOf
-		if w.using {
-			condition = usingOf
-		}
 		permissive, restrictive := actor.RowSecurityPolicies(t, w.command)
-		either, err := b.combinePermissive(t, permissive, condition)
-		if err != nil {
+		alternatives, _ := w.conditions(permissive)
+		if err := add(command.RowCheck{Existing: w.existing}, alternatives); err != nil {
 			return nil, err
 		}
-		if either == nil {
-			checks = append(checks, command.RowCheck{Existing: w.existing, Cond: expr.NewBool(false)})
+		if alternatives == nil { // no row passes
 			continue
 		}
-		checks = append(checks, command.RowCheck{Existing: w.existing, Cond: either})
-		for _, p := range restrictive {
-			x, err := b.policyCondition(t, condition(p))
-			if err != nil {
+		required, names := w.conditions(restrictive)
+		for i, name := range names {
+			if err := add(command.RowCheck{Policy: name, Existing: w.existing}, required[i:i+1]); err != nil {
 				return nil, err
-			}
-			if x != nil {
-				checks = append(checks, command.RowCheck{Policy: p.Name, Existing: w.existing, Cond: x})
 			}
 		}
 	}
 	return checks, nil
 }
 
-func usingOf(p *catalog.RowSecurityPolicy) *catalog.StoredExpr { return p.Using }
-
-func checkOf(p *catalog.RowSecurityPolicy) *catalog.StoredExpr {
-	if p.Check != nil {
-		return p.Check
+// anyCondition returns the OR of stored conditions, which is false if there are none.
+func (b *rowSecurityBinder) anyCondition(t *catalog.Table, conditions []*catalog.StoredExpr) (_ expr.Expr, err error) {
+	if len(conditions) == 0 {
+		return expr.NewBool(false), nil
 	}
-	return p.Using
-}
-
-// combinePermissive returns the OR of the policies' conditions, or nil if no policy has one.
-func (b *rowSecurityBinder) combinePermissive(t *catalog.Table, policies []*catalog.RowSecurityPolicy, condition func(*catalog.RowSecurityPolicy) *catalog.StoredExpr) (expr.Expr, error) {
-	var all []expr.Expr
-	for _, p := range policies {
-		x, err := b.policyCondition(t, condition(p))
-		if err != nil {
+	all := make([]expr.Expr, len(conditions))
+	for i, c := range conditions {
+		if all[i], err = b.policyCondition(t, c); err != nil {
 			return nil, err
 		}
-		if x != nil {
-			all = append(all, x)
-		}
-	}
-	if len(all) == 0 {
-		return nil, nil
 	}
 	return expr.NewOr(all...)
 }

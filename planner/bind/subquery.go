@@ -76,9 +76,6 @@ func (b *subqueryBinder) exists(e *ast.Exists, p *ClauseContext) (expr.Expr, err
 	if err != nil {
 		return nil, err
 	}
-	if p.uncorrelatedOnly && len(known.Params) > 0 {
-		return b.decorrelateExists(&q, known, e)
-	}
 	x, err := b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ExistsSubquery, Query: q.logical}, datum.Bool, known, nil)
 	return x, At(err, e)
 }
@@ -150,7 +147,7 @@ func (b *subqueryBinder) anyQuery(kind plan.SubqueryKind, op string, left ast.Ex
 		locale, _ := b.exprs.collations.locale(b.exprs.collations.inputs, values[0])
 		single = locale == ""
 	}
-	if single && (p.uncorrelatedOnly || few) { // an array allows key lookups, so no other rows are read or locked
+	if single && (p.prefersArrays || few) { // an array allows key lookups, so no other rows are read or locked
 		return b.anyAsArray(kind, op, values[0], &q, n)
 	}
 	test, operands, err := b.compareColumns(op, values, &q, list, n)
@@ -340,61 +337,4 @@ func (b *subqueryBinder) uncorrelatedArray(q *logical.Select, element datum.Type
 		return nil, err
 	}
 	return b.subqueryExpr(logical.SubqueryExpr{Kind: plan.ArraySubquery, Query: q}, t, &outerRefs{}, nil)
-}
-
-// decorrelateExists turns a correlated EXISTS into an uncorrelated subquery. It binds EXISTS (SELECT ... WHERE x = y
-// AND ...), in which y is the only outer reference, as y = ANY (ARRAY(SELECT x ...)). It fails for any other form.
-func (b *subqueryBinder) decorrelateExists(q *boundQuery, known *outerRefs, n ast.Node) (expr.Expr, error) {
-	m := q.logical
-	if known.uses != 1 || m.Grouped || m.Limit != nil || m.Where == nil {
-		return nil, errCorrelatedSubquery().At(n.Position())
-	}
-	terms := []expr.Expr{m.Where}
-	if and, ok := m.Where.(*expr.And); ok {
-		terms = and.Args
-	}
-	for i, term := range terms {
-		c, ok := term.(*expr.Call)
-		if !ok || c.Op != "=" {
-			continue
-		}
-		for side, x := range c.Args {
-			if !isParamOrCast(x, known.Params[0]) {
-				continue
-			}
-			left, err := expr.RewriteInterruptible(b.ctx, x, func(x expr.Expr) (expr.Expr, error) {
-				if x == known.Params[0] {
-					return known.Args[0], nil
-				}
-				return x, nil
-			})
-			if err != nil {
-				return nil, err
-			}
-			inner := c.Args[1-side]
-			once := &logical.Select{From: m.From, Output: []logical.Column{{Expr: inner}}}
-			if rest := slices.Delete(slices.Clone(terms), i, i+1); len(rest) > 0 {
-				if once.Where, err = expr.NewAnd(rest...); err != nil {
-					return nil, err
-				}
-			}
-			array, err := b.uncorrelatedArray(once, inner.Type())
-			if err == nil {
-				array, err = expr.NewAnyAll(left, "=", array, false)
-			}
-			if err != nil {
-				return nil, At(err, n)
-			}
-			return expr.NewBoolTest(array, expr.IsTrue, false)
-		}
-	}
-	return nil, errCorrelatedSubquery().At(n.Position())
-}
-
-// isParamOrCast reports whether x is the parameter p or a cast of p.
-func isParamOrCast(x expr.Expr, p *expr.Param) bool {
-	if c, ok := x.(*expr.Cast); ok {
-		x = c.Arg
-	}
-	return x == expr.Expr(p)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
@@ -241,6 +242,10 @@ func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 // expand makes x read the given tables.
 func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 	named := x.named.Table
+	pushed, kept, err := optimize.SplitFilter(x.named.RowSecurityFilter)
+	if err != nil {
+		return err
+	}
 	var stored []plan.StoredIn
 	var branches []*logical.Select
 	for _, t := range tables {
@@ -253,7 +258,7 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 				b.names.requireLock(above, mode)
 			}
 		}
-		filter, err := x.named.RowSecurityFilter, error(nil)
+		filter := pushed
 		if filter != nil {
 			if len(tables) > 1 {
 				b.exprs.subqueries.markRepeated(filter)
@@ -269,13 +274,20 @@ func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 		branches = append(branches, b.selectFrom(x, stored[len(stored)-1], filter))
 	}
 	q := b.unionOfSubtables(x.tree, tables, branches)
-	switch from := q.From.(type) {
-	case *logical.Table:
-		from.Lock = x.named.Lock
-	case *logical.SetOperation:
-		if x.named.Lock != nil {
-			from.Locks = &logical.SubtableLocks{Lock: x.named.Lock, Tables: stored, TableOID: x.tableOID(), Revision: len(named.Columns) + catalog.RevisionColumn}
+	var locks *logical.RowLocks
+	if x.named.Lock != nil {
+		locks = &logical.RowLocks{Lock: x.named.Lock, Tables: stored, TableOID: x.tableOID(), Revision: len(named.Columns) + catalog.RevisionColumn}
+	}
+	if union, ok := q.From.(*logical.SetOperation); kept != nil { // one barrier serves all tables
+		x.rows.Locks, x.rows.Query.SecurityBarrier = locks, true
+		x.rows.Query.Where, err = expr.MapColumns(kept, func(i int) int { return q.Output[i].Expr.(*expr.Column).Index })
+		if err != nil {
+			return err
 		}
+	} else if ok {
+		union.Locks = locks
+	} else {
+		q.From.(*logical.Table).Lock = x.named.Lock
 	}
 	x.rows.Query.From = q.From
 	copy(x.rows.Query.Output, q.Output)

@@ -75,7 +75,6 @@ func (m *modifyBinder) reachSubtables(q *logical.Select, out *plan.ModifyRows, s
 		rows.Set = append(rows.Set, s.Column)
 	}
 	out.Subtables = rows
-	out.Checks, out.Program.Checks = slices.Concat(out.Program.Checks, out.Checks), nil
 
 	x.finish = func(stored []plan.StoredIn) error {
 		mayMove := x.tree.AnyKey(func(key expr.Expr) bool {

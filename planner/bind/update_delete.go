@@ -28,6 +28,7 @@ func (b *dmlBinder) update(s *ast.Update) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.isMergeAction = slices.Contains(b.mergeActions, ast.Statement(s))
 	if err := m.bind(s.Where, s.Returning); err != nil { // before SET, so that WHERE determines the types of shared parameters
 		return nil, err
 	}
@@ -49,6 +50,7 @@ func (b *dmlBinder) delete(s *ast.Delete) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	m.isMergeAction = slices.Contains(b.mergeActions, ast.Statement(s))
 	if s.Refresh {
 		b.names.requireLock(m.target.table, lockmode.Exclusive)
 	} else {
@@ -79,6 +81,9 @@ type modifyBinder struct {
 	beforeTriggers bool
 	// byCTID means that WHERE compares the ctid of the target with the result of a query. See plan.Lock.SkipsChanged.
 	byCTID bool
+	// isMergeAction means that the statement implements a WHEN MATCHED clause. Its rows must pass targetChecks.
+	isMergeAction bool
+	targetChecks  []command.RowCheck
 }
 
 func (b *dmlBinder) newModifyBinder(kind command.WriteKind, verb string, with *ast.With, ref *ast.Table, from []ast.TableExpr) (*modifyBinder, error) {
@@ -130,25 +135,42 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 // plan builds the statement's plan. If possible, the whole statement is pushed down, so that the partitions find
 // and modify the rows themselves.
 func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
-	b, t := m.binder, m.table.Table
-	out := &plan.Modify{Kind: m.kind, Table: t, Returning: m.columns != nil}
+	out := &plan.Modify{Kind: m.kind, Table: m.table.Table, Returning: m.columns != nil}
 	var secure expr.Expr
 	err := m.target.asOwner(func() (err error) {
-		secure, err = b.security.secureModify(out, m.scope.relations[0].read)
-		if err == nil && m.target.expansion == nil { // otherwise each subtable is confined
-			secure, err = b.security.confine(t, secure)
-		}
+		secure, err = m.secure(out)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	if m.kind == command.Update && !m.target.correlatedChecks {
-		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
-	}
 	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Domains: m.domains, Cacheable: true}
 	p.Root, err = m.root(a, out, secure)
 	return p, err
+}
+
+// secure applies row security and the session's tenant. It stores the checks on new rows in out, and returns the filter on
+// existing rows. A MERGE finds all rows that the role may read, and fails if it may not change one of them.
+func (m *modifyBinder) secure(out *plan.Modify) (filter expr.Expr, err error) {
+	security, t, reads := m.binder.security, m.table.Table, m.scope.relations[0].read
+	if m.kind == command.Update {
+		if out.Program.Checks, err = security.newRowChecks(t, catalog.UpdateRows, reads); err != nil {
+			return nil, err
+		}
+		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
+	}
+	if m.isMergeAction {
+		if m.targetChecks, err = security.policyChecks(t, rowCheckSpec{command: policyCommand(m.kind), using: true}); err != nil {
+			return nil, err
+		}
+		filter, err = security.policyFilter(t, catalog.SelectRows)
+	} else {
+		filter, err = security.modifyFilter(t, m.kind, reads)
+	}
+	if err != nil || m.target.expansion != nil { // each subtable is confined
+		return filter, err
+	}
+	return security.confine(t, filter)
 }
 
 // root returns the root node of the statement's plan. If the statement can be pushed down, it fills in the node
@@ -167,7 +189,6 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	}
 	routines := m.binder.exprs.routines.Has(expr.Volatile) // such a call may change the rows that the statement has found
 	m.binder.noteDependentRoutines(a.table)
-	routines = routines || hasUnpushableRoutine(secure) || slices.ContainsFunc(out.Program.Checks, checkHasUnpushableRoutine)
 	if m.kind == command.Update {
 		found, err := m.binder.useRowRoutines(a.table)
 		if err != nil {
@@ -175,7 +196,8 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	needsQuery := m.from != nil || m.target.expansion != nil || m.byCTID || volatile || routines || rekeys || m.target.correlatedChecks || m.binder.ctes.hasModifying ||
+	securedHere := optimize.FiltersOnCoordinator(secure) || !canPushDownChecks(out.Program.Checks)
+	needsQuery := m.from != nil || m.target.expansion != nil || m.byCTID || volatile || routines || rekeys || securedHere || m.binder.ctes.hasModifying ||
 		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
 	needsQuery = needsQuery || !m.isRewrite && !m.binder.config.Rules.Apply(rule.PushDownWrite)
 	switch event := plan.TriggerEventOf(m.kind); {

@@ -14,13 +14,13 @@ import (
 // This is needed for FROM, USING and correlated subqueries, among other cases.
 func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowCheck, rekeys bool) (*plan.ModifyRows, error) {
 	t := m.table.Table
-	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.binder.ctes.isMerge}
+	out := &plan.ModifyRows{Kind: m.kind, Table: t, Once: m.isMergeAction, Checks: checks}
 	set := a.nonKeyAssignments()
 	if rekeys || m.target.expansion != nil {
 		set = a.allAssignments()
 	}
-	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.binder.ctes.isMerge, Implied: true}
-	if m.byCTID && !m.binder.ctes.isMerge {
+	m.table.Lock = &plan.Lock{Mode: command.ForUpdate, RequiresUnchanged: m.isMergeAction, Implied: true}
+	if m.byCTID && !m.isMergeAction {
 		m.table.Lock.RequiresUnchanged, m.table.Lock.SkipsChanged = true, true
 	}
 	// An ORM assigns the placement group columns even if they are unchanged, and that must not block foreign key checks.
@@ -41,6 +41,14 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if err := m.mapReturning(q, out); err != nil {
 		return nil, err
 	}
+	for _, c := range m.targetChecks {
+		passes, err := expr.MapColumns(c.Cond, func(i int) int { return m.table.Base + i })
+		if err != nil {
+			return nil, err
+		}
+		out.TargetChecks = append(out.TargetChecks, plan.TargetCheck{Policy: c.Policy, Column: len(q.Output)})
+		q.Output = append(q.Output, logical.Column{Expr: passes, Name: "policy"})
+	}
 	if (rekeys || m.beforeTriggers) && m.target.expansion == nil {
 		out.OldRow = len(q.Output)
 		for i := range t.Columns {
@@ -53,12 +61,6 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	}
 	if err := a.assignFromNewRow(out, set); err != nil {
 		return nil, err
-	}
-	if out.Program.Checks = checks; m.target.correlatedChecks {
-		out.Checks = m.target.checks
-	}
-	if slices.ContainsFunc(checks, checkHasUnpushableRoutine) {
-		out.Checks, out.Program.Checks = slices.Concat(checks, out.Checks), nil
 	}
 	if m.target.expansion != nil {
 		m.reachSubtables(q, out, set)

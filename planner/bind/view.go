@@ -94,11 +94,10 @@ func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err er
 	if v.Invoker && !b.names.stored.withinRecording {
 		owner = 0 // the current role, even below a view that runs as its owner
 	}
-	restoreOwner, restoreConditions := b.privileges.actAsOwner(owner), b.security.setAsideConditions()
+	restoreOwner := b.privileges.actAsOwner(owner)
 	return stmt.(*ast.Select), func() {
 		leave()
 		restoreOwner()
-		restoreConditions()
 		b.expanding = b.expanding[:len(b.expanding)-1]
 	}, nil
 }

@@ -30,7 +30,6 @@ type writeTarget struct {
 	// conditions holds the WHERE condition of each view. checks holds those that CHECK OPTION enforces on the new
 	// row. Both number the table's columns from 0.
 	conditions, checks []command.RowCheck
-	correlatedChecks   bool            // checks has correlated subqueries or calls that partitions cannot evaluate
 	views              []updatableView // outermost first, starting with the view that the statement names
 	ownerView          object.OID      // the view whose owner's privileges apply; 0 for the current role
 	verb               string          // the operation in error messages, such as "insert into"
@@ -102,8 +101,6 @@ func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb 
 		return nil, err
 	}
 	defer back()
-	defer func(was bool) { b.hasCheckOption = was }(b.hasCheckOption)
-	b.hasCheckOption = b.hasCheckOption || v.View.Check != catalog.NoCheck
 	from, reason := singleTable(s)
 	if reason != "" {
 		return nil, notUpdatable(v, verb, reason)
@@ -191,7 +188,7 @@ func (w *writeTarget) addViewCondition(s *ast.Select) error {
 		if err != nil {
 			return WithoutPosition(err)
 		}
-		own, err := expr.MapColumns(w.pushableCheck(s.Where, x), func(id int) int { return id - w.base })
+		own, err := expr.MapColumns(x, func(id int) int { return id - w.base })
 		if err != nil {
 			return err
 		}
@@ -212,10 +209,7 @@ func (w *writeTarget) addViewCondition(s *ast.Select) error {
 		if readsSystemColumn(c.Cond, w.table) { // a row has no system columns until it is written
 			return pgerror.NotSupported("CHECK OPTION with a system column in the condition of view \"%s\"", c.View)
 		}
-		if hasCorrelatedSubquery(c.Cond) || hasUnpushableRoutine(c.Cond) {
-			w.correlatedChecks = true
-			b.subqueries.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
-		}
+		b.subqueries.markRepeated(c.Cond) // the statement's WHERE contains the same subqueries
 		w.checks = append(w.checks, c)
 	}
 	return nil
@@ -249,21 +243,6 @@ func readsSystemColumn(x expr.Expr, t *catalog.Table) bool {
 		}
 	}
 	return false
-}
-
-// pushableCheck returns a form of the view condition x that partitions can evaluate for CHECK OPTION. Its
-// subqueries are made uncorrelated, as in row security policies. It returns x itself if that is unnecessary or
-// impossible.
-func (w *writeTarget) pushableCheck(where ast.Expr, x expr.Expr) expr.Expr {
-	b := w.binder
-	if !b.hasCheckOption || w.verb == "delete from" || !expr.HasSubquery(x) {
-		return x
-	}
-	once, err := b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}, uncorrelatedOnly: true})
-	if err != nil {
-		return x
-	}
-	return once
 }
 
 // exposeViewColumns replaces w.relation with a relation that has the view's name and columns, and maps those

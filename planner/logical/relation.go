@@ -21,8 +21,8 @@ type Table struct {
 	Alias string     // empty if the table has no alias
 	Lock  *plan.Lock // FOR UPDATE or FOR SHARE; nil if rows are not locked
 	// RowSecurityFilter is the condition that row security imposes, or nil. It refers to the table's columns by
-	// position. It stays with the scan and runs before all other conditions, because no other expression may be
-	// evaluated on a hidden row.
+	// position. It runs before all other conditions, because no other expression may be evaluated on a hidden
+	// row.
 	RowSecurityFilter expr.Expr
 }
 
@@ -37,6 +37,9 @@ type ComputedRows struct {
 type Subquery struct {
 	Base  ColumnID
 	Query *Select
+	// Locks is set for a security barrier around a table whose rows must be locked. The subquery takes no locks, so that only
+	// the rows that pass the conditions on both sides of the barrier are locked.
+	Locks *RowLocks
 	Outer
 }
 
@@ -49,17 +52,17 @@ type SetOperation struct {
 	Left, Right *Select
 	// Locks is set for a union of subtables whose rows must be locked. The branches take no locks, because only the query knows
 	// which rows it keeps.
-	Locks *SubtableLocks
+	Locks *RowLocks
 	// Ascending, if not nil, is the position of a column that is never NULL, and that is smaller in each row of Left than in any row of
 	// Right.
 	Ascending *int
 }
 
-// SubtableLocks identifies the stored row behind each row of a union of subtables.
-type SubtableLocks struct {
+// RowLocks identifies the stored row behind each row of a relation that is not a table.
+type RowLocks struct {
 	Lock   *plan.Lock
 	Tables []plan.StoredIn
-	// TableOID and Revision are positions in the rows of the union.
+	// TableOID and Revision are positions in the rows of the relation.
 	TableOID, Revision int
 }
 

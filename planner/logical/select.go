@@ -32,6 +32,9 @@ type Select struct {
 	// SecurityBarrier marks a security_barrier view. No expression that could leak data is evaluated on the rows
 	// that the view filters out.
 	SecurityBarrier bool
+	// Precomputed is set by the optimizer. It lists values that are evaluated before any row is read, so that their errors
+	// reveal nothing about the rows behind a security barrier.
+	Precomputed []expr.Expr
 	// Goal is set by the optimizer if the consumer of a query without a Limit is likely to fetch only the first rows.
 	Goal *Goal
 }

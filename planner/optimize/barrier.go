@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // An error message can reveal the contents of the row that caused it. On the rows that a security_barrier view
@@ -34,6 +35,40 @@ func leakproof(x expr.Expr) bool {
 		return ok
 	})
 	return ok
+}
+
+// crossesBarrier reports whether cond may be evaluated on hidden rows. Besides leakproof conditions, that includes the comparison
+// of a column with values that are the same for all rows, such as a setting. It returns those values that could fail. They must
+// be computed first, or else the client could tell from the error that a hidden row has passed its other conditions.
+func (p *Planner) crossesBarrier(cond expr.Expr) (precomputed []expr.Expr, ok bool) {
+	if leakproof(cond) {
+		return nil, true
+	}
+	c, ok := asComparison(cond)
+	if !ok || c.volatile || !leakproof(c.operand) || !isSafeComparison(c.op, c.operand) || !CanPushDown(cond) || !p.noVolatileSubquery(cond) {
+		return nil, false
+	}
+	return slices.DeleteFunc(append(slices.Clone(c.values), c.array), func(x expr.Expr) bool { return x == nil || leakproof(x) }), true
+}
+
+// planPrecomputed plans a query that has Precomputed values. A one-time filter that is always true evaluates them.
+func (p *Planner) planPrecomputed(q *logical.Select) (plan.Stage, error) {
+	own := *q
+	own.Precomputed = nil
+	stage, err := p.Query(&own)
+	if err != nil {
+		return nil, err
+	}
+	for _, x := range slices.Backward(q.Precomputed) {
+		if x, err = expr.NewIsNull(x, false); err == nil {
+			x, err = expr.NewBoolTest(x, expr.IsUnknown, true)
+		}
+		if err != nil {
+			return nil, err
+		}
+		stage = &plan.Filter{Input: stage, Cond: x, OneTime: true}
+	}
+	return stage, nil
 }
 
 // onlyTables reports whether every column of a relation is a table column or a constant, so that a leakproof condition

@@ -149,7 +149,7 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 // would read all matches.
 func (r *decorrelator) prefersProbes(e *logical.SubqueryExpr) bool {
 	t, ok := e.Query.From.(*logical.Table)
-	if !ok || !CanPushDown(e.Query.Where) || CallsRoutineByRow(t.RowSecurityFilter) {
+	if !ok || !CanPushDown(e.Query.Where) || FiltersOnCoordinator(t.RowSecurityFilter) {
 		return false
 	}
 	scan, err := r.scanOf(t, e.Query.Where)
@@ -209,7 +209,7 @@ func uniqueKeyColumn(q *logical.Select) int {
 // subquery's value.
 func (j *joinPlanner) joinByUniqueKey(tree joinNode, q *logical.Select) (joinNode, expr.Expr, error) {
 	t := q.From.(*logical.Table)
-	right, err := j.addLeaf(t, t.Base)
+	right, err := j.buildTree(t, true)
 	if err != nil {
 		return nil, nil, err
 	}

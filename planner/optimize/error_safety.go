@@ -44,13 +44,16 @@ func (p *Planner) cannotFail(x expr.Expr, outer []*expr.Param) bool {
 			e := p.subqueries[x.Number]
 			total = len(x.Args) == 0 || e.Kind != plan.ScalarSubquery && innerOnly(e.Query.From) && p.conditionsCannotFail(e.Query, outer)
 		}
-		if !total && (CallsRoutineByRow(x) || expr.HasColumns(x) || usesParams(x, outer)) {
+		if !total && (callsRoutineByRow(x) || expr.HasColumns(x) || usesParams(x, outer)) {
 			ok = false
 		}
 		return ok && total
 	})
 	return ok
 }
+
+// callsRoutineByRow reports whether x has a call of a user-defined function that keeps it from being pushed down.
+func callsRoutineByRow(x expr.Expr) bool { return expr.HasRoutine(x) && expr.NeedsSessionByRow(x) }
 
 // mayFailOrChange reports whether it could matter for which rows x is evaluated. x may be nil.
 func (p *Planner) mayFailOrChange(x expr.Expr) bool {
@@ -68,7 +71,7 @@ func (p *Planner) orderTermsByCost(terms []expr.Expr) []expr.Expr {
 	for _, x := range terms {
 		cost := maxTermCost
 		switch {
-		case p.checkCancelled() != nil || expr.HasSubquery(x) || CallsRoutineByRow(x):
+		case p.checkCancelled() != nil || expr.HasSubquery(x) || callsRoutineByRow(x):
 		case p.cannotFail(x, nil):
 			cost = 0
 		default:

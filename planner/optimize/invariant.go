@@ -26,7 +26,7 @@ func (v *invariance) relation(r logical.Relation) bool {
 	case *logical.ComputedRows:
 		return v.bind(r.Outer) && v.stage(r.Stage)
 	case *logical.Subquery:
-		return v.bind(r.Outer) && v.query(r.Query)
+		return r.Locks == nil && v.bind(r.Outer) && v.query(r.Query)
 	case *logical.SetOperation:
 		return r.Locks == nil && v.query(r.Left) && v.query(r.Right)
 	case *logical.Windows:

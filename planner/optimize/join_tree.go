@@ -102,17 +102,16 @@ func (j *joinPlanner) buildTree(r logical.Relation, below bool) (joinNode, error
 		}
 		return j.addLeaf(r, r.Base)
 	case *logical.Subquery:
+		if below && r.Locks != nil {
+			return nil, errLockOnNullableSide(r.Locks.Lock)
+		}
 		return j.addSubquery(r, below)
 	case *logical.Table:
 		if below && r.Lock != nil {
 			return nil, errLockOnNullableSide(r.Lock)
 		}
-		if CallsRoutineByRow(r.RowSecurityFilter) {
-			secured, err := securedOnCoordinator(r)
-			if err != nil {
-				return nil, err
-			}
-			return j.addLeaf(secured, r.Base)
+		if FiltersOnCoordinator(r.RowSecurityFilter) {
+			return j.addSecuredTable(r)
 		}
 		return j.addLeaf(r, r.Base)
 	case *logical.ComputedRows:

@@ -19,8 +19,8 @@ func (l *relationLeaf) lockOf() *plan.Lock {
 	if t, ok := l.rel.(*logical.Table); ok {
 		return t.Lock
 	}
-	if r := l.lockedSubtables(); r != nil {
-		return r.Locks.Lock
+	if r := l.lockedRelation(); r != nil {
+		return r.Lock
 	}
 	return nil
 }
@@ -39,7 +39,7 @@ func (j *joinPlanner) tablesLockedAboveJoin(tree joinNode, q *logical.Select) (t
 			continue
 		}
 		tables = append(tables, l)
-		drops = drops || l.lockedSubtables() != nil || !j.preservesRows(tree, l) || l.filteredOnCoordinator()
+		drops = drops || l.lockedRelation() != nil || !j.preservesRows(tree, l) || l.filteredOnCoordinator()
 		if l.lockOf().SkipsLocked() {
 			skipping.add(number)
 		}
@@ -136,8 +136,8 @@ type pendingRowLocks struct {
 func (j *joinPlanner) lockRows(tables []*relationLeaf, provisional relationSet, rows *subplan) (*pendingRowLocks, error) {
 	out := &pendingRowLocks{stage: &plan.LockRows{}}
 	for _, l := range tables {
-		if r := l.lockedSubtables(); r != nil {
-			if err := j.lockSubtables(r, rows, out); err != nil {
+		if r := l.lockedRelation(); r != nil {
+			if err := j.lockByRevision(r, rows, out); err != nil {
 				return nil, err
 			}
 			continue
@@ -217,7 +217,7 @@ func (p *pipelineBuilder) lockFirst(order []command.SortKey) {
 func (p *pipelineBuilder) lock(limit *plan.Limit) {
 	s := p.locks.stage
 	for i := range s.Tables {
-		if t := &s.Tables[i]; t.Subtable { // see subtableColumns
+		if t := &s.Tables[i]; t.Subtable { // see revisionColumns
 			t.TableOID, t.Columns = t.Columns[t.Scan.Columns], t.Columns[:t.Scan.Columns]
 		}
 	}

@@ -92,6 +92,9 @@ func (j *joinPlanner) minMaxGroupQuery(l *relationLeaf, others relationSet, on [
 	if !ok || t.Lock != nil || len(groups.Aggregates) == 0 || len(groups.Aggregates) > maxMinMaxAggregates || hasSubqueryOrCoordinatorExpr(groups) {
 		return nil, nil, nil
 	}
+	if FiltersOnCoordinator(t.RowSecurityFilter) {
+		return nil, nil, nil
+	}
 	q, rest = &logical.Select{From: t, Grouped: true, Aggregates: groups.Aggregates}, slices.Clone(on)
 	var terms []expr.Expr
 	if groups.Where != nil {

@@ -17,6 +17,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if err := p.countNodes(q.Size()); err != nil {
 		return nil, err
 	}
+	if len(q.Precomputed) > 0 {
+		return p.planPrecomputed(q)
+	}
 	if slices.ContainsFunc(q.LimitExprs(), p.exprMayChange) {
 		return p.planWithVolatileLimit(q)
 	}
@@ -42,7 +45,7 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		stage, err := p.Query(early)
 		return &plan.Project{Input: stage, Exprs: columns}, err
 	}
-	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !CallsRoutineByRow(t.RowSecurityFilter) && !needsDriver(q) &&
+	if t, ok := q.From.(*logical.Table); ok && !hasSubqueryOrCoordinatorExpr(q) && !FiltersOnCoordinator(t.RowSecurityFilter) && !needsDriver(q) &&
 		p.splitOr(t, q.Where) == nil && (q.Where == nil || p.Rules.Enabled(rule.PushDownCondition)) && p.Rules.Apply(rule.PushDownQuery) {
 		return p.planSingleTable(q, t, q.Where)
 	}
@@ -133,7 +136,7 @@ func (j *joinPlanner) planJoinQuery(tree joinNode, q *logical.Select) (plan.Stag
 	}
 	rows.skipIfEmpty()
 	var locks *pendingRowLocks
-	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || len(q.Order) > 0 || locked[0].lockedSubtables() != nil || !returnsAllLookedUpRows(rows.stage)) {
+	if len(locked) > 1 || len(locked) == 1 && (q.Limit != nil || len(q.Order) > 0 || locked[0].lockedRelation() != nil || !returnsAllLookedUpRows(rows.stage)) {
 		if locks, err = j.lockRows(locked, provisional, rows); err != nil {
 			return nil, err
 		}

@@ -115,11 +115,18 @@ func (p *Planner) pushIntoQuery(q *logical.Select, base logical.ColumnID, cond e
 	if inner != nil && q.Grouped {
 		inner, err = p.beforeGrouping(q, inner)
 	}
-	if inner == nil || q.SecurityBarrier && !(leakproof(inner) && onlyTables(q.From)) {
+	if inner == nil {
 		return nil, err
 	}
 	rule.PushIntoSubquery.Record()
 	out := *q
+	if q.SecurityBarrier {
+		values, ok := p.crossesBarrier(inner)
+		if !ok || !onlyTables(q.From) {
+			return nil, nil
+		}
+		out.Precomputed = slices.Concat(q.Precomputed, values)
+	}
 	if set, ok := q.From.(*logical.SetOperation); ok && q.Where == nil {
 		if set, err = p.pushIntoSetOperation(set, inner); set != nil || err != nil {
 			out.From = set

@@ -67,7 +67,7 @@ func (p *Planner) relationRepeatable(r logical.Relation) bool {
 	case *logical.ComputedRows:
 		return catalogOf(r) != nil
 	case *logical.Subquery:
-		return p.Repeatable(r.Query)
+		return r.Locks == nil && p.Repeatable(r.Query)
 	case *logical.SetOperation:
 		return p.Repeatable(r.Left) && p.Repeatable(r.Right)
 	case *logical.Join:

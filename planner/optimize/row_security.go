@@ -7,39 +7,73 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// CallsRoutineByRow reports whether x, which may be nil, has a call of a user-defined function that keeps it from being
-// pushed down.
-func CallsRoutineByRow(x expr.Expr) bool { return expr.HasRoutine(x) && expr.NeedsSessionByRow(x) }
+// The terms of a row security filter that partitions can evaluate stay with the scan. The other terms become the WHERE clause
+// of a security barrier around the table, and are planned like any condition: a membership test becomes a semi-join, for
+// example. Rows are locked above the barrier, after all conditions of the statement.
 
-// securedOnCoordinator returns a security barrier subquery that has the same columns as t. It applies the terms of t's row
-// security condition that call user-defined functions, and leaves the other terms with the scan.
-func securedOnCoordinator(t *logical.Table) (*logical.Subquery, error) {
-	var pushed, kept []expr.Expr
-	for _, x := range conjuncts(t.RowSecurityFilter) {
-		if CallsRoutineByRow(x) {
-			kept = append(kept, x)
-		} else {
-			pushed = append(pushed, x)
+// FiltersOnCoordinator reports whether a row security filter, which may be nil, has a term that partitions cannot evaluate.
+func FiltersOnCoordinator(filter expr.Expr) bool {
+	return filter != nil && slices.ContainsFunc(filterTerms(filter), func(x expr.Expr) bool { return !CanPushDown(x) })
+}
+
+// filterTerms is like conjuncts for a filter that is not normalized.
+func filterTerms(filter expr.Expr) (terms []expr.Expr) {
+	and, ok := filter.(*expr.And)
+	if !ok {
+		return []expr.Expr{filter}
+	}
+	for _, x := range and.Args {
+		terms = append(terms, filterTerms(x)...)
+	}
+	return terms
+}
+
+// SplitFilter divides a filter into the terms that partitions can evaluate and the others. The filter and both
+// results may be nil.
+func SplitFilter(filter expr.Expr) (pushed, kept expr.Expr, err error) {
+	if !FiltersOnCoordinator(filter) {
+		return filter, nil, nil
+	}
+	if terms := slices.DeleteFunc(filterTerms(filter), func(x expr.Expr) bool { return !CanPushDown(x) }); len(terms) > 0 {
+		if pushed, err = expr.NewAnd(terms...); err != nil {
+			return nil, nil, err
 		}
 	}
+	kept, err = expr.NewAnd(slices.DeleteFunc(filterTerms(filter), CanPushDown)...)
+	return pushed, kept, err
+}
+
+// addSecuredTable adds the barrier around t as a leaf, whose columns replace those of t.
+func (j *joinPlanner) addSecuredTable(t *logical.Table) (joinNode, error) {
+	pushed, kept, err := SplitFilter(t.RowSecurityFilter)
+	if err != nil {
+		return nil, err
+	}
 	inner := *t
-	inner.RowSecurityFilter = nil
+	inner.RowSecurityFilter, inner.Lock = pushed, nil
 	q := &logical.Select{From: &inner, SecurityBarrier: true}
-	where, err := expr.NewAnd(kept...)
-	if err == nil {
-		q.Where, err = expr.MapColumns(where, func(i int) int { return t.Base + i })
+	if q.Where, err = expr.MapColumns(kept, func(i int) int { return t.Base + i }); err != nil {
+		return nil, err
 	}
-	if err == nil && pushed != nil {
-		inner.RowSecurityFilter, err = expr.NewAnd(pushed...)
-	}
-	for i, c := range slices.Concat(t.Table.Columns, catalog.SystemColumns[:]) {
+	columns := slices.Concat(t.Table.Columns, catalog.SystemColumns[:])
+	barrier := &logical.Subquery{Base: j.planner.NewColumnIDs(len(columns) + 1), Query: q}
+	stored := plan.StoredIn{Table: t.Table}
+	for i, c := range columns {
 		var x expr.Expr = expr.NewColumn(t.Base+i, c.Type, c.Name)
 		if c.Dropped {
 			x = expr.NewConst(datum.Null, c.Type)
 		}
 		q.Output = append(q.Output, logical.Column{Expr: x, Name: c.Name})
+		j.columns[t.Base+i] = expr.NewColumn(barrier.Base+i, c.Type, c.Name)
+		stored.Positions = append(stored.Positions, i)
 	}
-	return &logical.Subquery{Base: t.Base, Query: q}, err
+	if t.Lock != nil {
+		q.Output = append(q.Output, logical.Column{Expr: expr.NewConst(datum.NewInt(int64(t.Table.OID)), datum.OID), Name: "tableoid"})
+		barrier.Locks = &logical.RowLocks{Lock: t.Lock, Tables: []plan.StoredIn{stored},
+			TableOID: len(columns), Revision: len(t.Table.Columns) + catalog.RevisionColumn}
+	}
+	return j.addLeaf(barrier, barrier.Base)
 }

@@ -25,6 +25,9 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 	if !joins || e.Repeated || len(value.Args) == 0 || c.relations.empty() || !j.planner.Rules.Enabled(rule.SemiJoin) {
 		return nil, nil
 	}
+	if locksByRevision(e.Query.From) { // its columns would not reach the stage that locks
+		return nil, nil
+	}
 	q := *e.Query
 	if q.Limit == nil && len(q.On) == 0 && !q.Grouped && !locksRows(q.From) { // DISTINCT and ORDER BY do not affect which rows exist
 		q.Distinct, q.Order = false, nil

@@ -3,7 +3,6 @@ package optimize
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -98,56 +97,4 @@ func mixedTimeTest(key expr.Expr, op string, value expr.Expr) subtable.Test {
 		addLimit("<=", "+")
 	}
 	return t
-}
-
-// lockedSubtables returns the union of subtables that l locks, or nil if l is anything else.
-func (l *relationLeaf) lockedSubtables() *logical.SetOperation {
-	if r, ok := l.rel.(*logical.SetOperation); ok && r.Locks != nil {
-		return r
-	}
-	return nil
-}
-
-// subtableColumns is like identifyingColumns for the rows that a union has from one table. The OID of the table comes last.
-func subtableColumns(r *logical.SetOperation, in plan.StoredIn) (columns []*expr.Column) {
-	for _, k := range in.Table.PrimaryKey {
-		c := &in.Table.Columns[k]
-		columns = append(columns, expr.NewColumn(r.Base+in.Positions[k], c.Type, c.Name))
-	}
-	revision := &catalog.SystemColumns[catalog.RevisionColumn]
-	return append(columns, expr.NewColumn(r.Base+r.Locks.Revision, revision.Type, revision.Name), expr.NewColumn(r.Base+r.Locks.TableOID, datum.OID, "tableoid"))
-}
-
-// lockingColumns returns the columns that are needed to lock the rows of l.
-func (l *relationLeaf) lockingColumns() (columns []*expr.Column) {
-	r := l.lockedSubtables()
-	if r == nil {
-		return identifyingColumns(l.rel.(*logical.Table))
-	}
-	for _, in := range r.Locks.Tables {
-		columns = append(columns, subtableColumns(r, in)...)
-	}
-	return columns
-}
-
-// lockSubtables adds the tables of a union to out.
-func (j *joinPlanner) lockSubtables(r *logical.SetOperation, rows *subplan, out *pendingRowLocks) error {
-	for _, in := range r.Locks.Tables {
-		t := &logical.Table{Table: in.Table, Lock: r.Locks.Lock}
-		scan, err := j.planner.scan(t, nil)
-		if err != nil {
-			return err
-		}
-		var joined []expr.Expr
-		for _, c := range subtableColumns(r, in) {
-			joined = append(joined, c.At(rows.position(c.Index)))
-		}
-		for i, position := range append(slices.Clone(in.Table.PrimaryKey), len(in.Table.Columns)+catalog.RevisionColumn) {
-			scan.Program.Project = append(scan.Program.Project, joined[i].(*expr.Column).At(position))
-		}
-		scan.Columns = len(scan.Program.Project)
-		j.planner.Programs = append(j.planner.Programs, &scan.Program)
-		out.stage.Tables, out.columns = append(out.stage.Tables, plan.LockedTable{Scan: scan, Subtable: true}), append(out.columns, joined)
-	}
-	return nil
 }

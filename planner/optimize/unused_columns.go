@@ -266,7 +266,7 @@ func locksRows(r logical.Relation) bool {
 	case *logical.Table:
 		return r.Lock != nil
 	case *logical.Subquery:
-		return locksRows(r.Query.From)
+		return r.Locks != nil || locksRows(r.Query.From)
 	case *logical.Windows:
 		return locksRows(r.Query.From)
 	case *logical.SetOperation:
@@ -289,6 +289,11 @@ func (r *unusedRemover) removeColumns(l *relationLeaf) (err error) {
 	usedFrom := func(base logical.ColumnID) func(int) bool {
 		return func(column int) bool { return r.references[base+column] > 0 }
 	}
+	if l.lockedRelation() != nil {
+		for _, c := range l.lockingColumns() {
+			r.references[c.Index]++
+		}
+	}
 	switch rel := l.rel.(type) {
 	case *logical.Subquery:
 		if !r.planner.decorrelated[rel.Query] {
@@ -297,11 +302,6 @@ func (r *unusedRemover) removeColumns(l *relationLeaf) (err error) {
 			narrowed.Query, err = r.planner.withOnlyColumns(rel.Query, usedFrom(rel.Base))
 		}
 	case *logical.SetOperation:
-		if rel.Locks != nil {
-			for _, c := range l.lockingColumns() {
-				r.references[c.Index]++
-			}
-		}
 		if isUnionAll(rel) { // the other operations compare all columns
 			narrowed := *rel
 			l.rel = &narrowed

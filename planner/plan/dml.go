@@ -32,6 +32,9 @@ type Insert struct {
 	// Security holds the row security checks for new rows. Without ON CONFLICT, it also holds the check options of
 	// views.
 	Security []command.RowCheck
+	// CheckOptions holds the check options of views if there is an ON CONFLICT clause and the coordinator evaluates them. They
+	// apply only to the rows that are inserted. The plan must then run in a transaction.
+	CheckOptions []command.RowCheck
 	// Conflict is the action for a row whose key already exists.
 	Conflict command.OnConflict
 	// Arbiters are the unique indexes that the ON CONFLICT target selects. The Conflict action applies to them

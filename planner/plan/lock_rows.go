@@ -25,7 +25,8 @@ type LockedTable struct {
 	// Columns maps each column of Scan to its position in the input row.
 	Columns []int
 	// Subtable means that only some input rows have an object of this table: those with its OID at the position TableOID. Scan
-	// then has no conditions, and returns the revision after the key. The scans in Input have no locks.
+	// then has no conditions, and returns the revision after the key. The scans in Input have no locks. A table behind a
+	// security barrier is locked in the same way, so that no scan locks a hidden row.
 	Subtable bool
 	TableOID int
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/checked"
 )
 
@@ -31,9 +32,10 @@ type ModifyRows struct {
 	// Program has the same form as for INSERT ... ON CONFLICT DO UPDATE. Its Set copies the changed columns from
 	// the new row.
 	Program PushdownExpr
-	// Checks are the row security checks and the check options of views, if they need a subquery or a user-defined
-	// function for each row. Otherwise they are part of Program.
+	// Checks are the row security checks and the check options of views. The coordinator evaluates them, so Program has none.
 	Checks []command.RowCheck
+	// TargetChecks are the row security checks for the existing rows that a MERGE changes. See CheckTarget.
+	TargetChecks []TargetCheck
 	// Serial lists the columns that get the next value of their sequence.
 	Serial []int
 	// Returning holds the RETURNING expressions, which refer to the Source row. It is nil if no rows are returned.
@@ -48,6 +50,27 @@ type ModifyRows struct {
 	Named *catalog.Table
 
 	rules rowRules
+}
+
+// TargetCheck is a row security condition that Source has evaluated for an existing row.
+type TargetCheck struct {
+	Policy string // as in command.RowCheck
+	Column int    // the position of the result in a Source row
+}
+
+// CheckTarget fails if a Source row does not pass TargetChecks.
+func (m *ModifyRows) CheckTarget(row []datum.Datum) error {
+	for _, c := range m.TargetChecks {
+		if passes := row[c.Column]; !passes.IsNull() && passes.Bool() {
+			continue
+		}
+		which := "policy"
+		if c.Policy != "" {
+			which += " \"" + c.Policy + "\""
+		}
+		return pgerror.New(pgerror.InsufficientPrivilege, "target row violates row-level security %s (USING expression) for table \"%s\"", which, m.Table.Name)
+	}
+	return nil
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan,
@@ -80,8 +103,6 @@ type Upsert struct {
 	// Insert.Program.Set.
 	Assign []command.Assignment
 	Where  expr.Expr
-	// Visible are the conditions of the views that the statement writes through. The existing row must meet them.
-	Visible []command.RowCheck
 }
 
 // UpsertRow computes the input row of n.Updates for a conflicting object. The was argument holds the existing
@@ -91,10 +112,7 @@ func (n *Insert) UpsertRow(env *expr.Env, was, excluded []datum.Datum) ([]datum.
 	outer := env.Row
 	defer func() { env.Row = outer }()
 	env.Row = slices.Concat(was, excluded)
-	if err := command.CheckRowSecurity(n.Program.Checks, true, env, cmp.Or(n.Named, n.Table).Name); err != nil {
-		return nil, err
-	}
-	if err := command.CheckRowSecurity(n.Updates.Visible, true, env, cmp.Or(n.Named, n.Table).Name); err != nil {
+	if err := command.CheckRowSecurity(n.Updates.Checks, true, env, cmp.Or(n.Named, n.Table).Name); err != nil {
 		return nil, err
 	}
 	if f := n.Updates.Where; f != nil {
@@ -144,7 +162,13 @@ func (m *ModifyRows) NewRow(env *expr.Env, row []datum.Datum) ([]byte, error) {
 	if err := generate(m.Table, m.rules.generated, env, values); err != nil {
 		return nil, err
 	}
+	if err := command.CheckRowSecurity(m.Checks, false, env, cmp.Or(m.Named, m.Table).Name); err != nil {
+		return nil, err
+	}
 	if err := m.rules.constraints.Test(env); err != nil {
+		return nil, err
+	}
+	if err := command.CheckViewOptions(m.Checks, env, m.Table); err != nil {
 		return nil, err
 	}
 	return command.AppendRow(env.Interrupt, nil, values)

@@ -190,7 +190,7 @@ func (p *Plan) ReadsAndWrites() bool {
 		return !p.isLinear(r.Stage) && p.LockOf(r.Stage) != nil && p.HasMultipleReads()
 	case *Insert:
 		_, reads := FirstScan(r.Source)
-		return reads || r.Updates != nil || len(p.Subqueries)+len(p.Shared) > 0 && len(p.Scans(r.Source)) > 0
+		return reads || r.Updates != nil || r.CheckOptions != nil || len(p.Subqueries)+len(p.Shared) > 0 && len(p.Scans(r.Source)) > 0
 	case *ModifyRows:
 		return true
 	case *Modify:

@@ -219,7 +219,7 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 		}
 	}
 	out := &Insert{Table: t, Named: n.Table, Rows: [][]expr.Expr{row}, Security: tr.checks(n.Security), Conflict: n.Conflict, AnyKey: n.AnyKey,
-		Program: tr.program(&n.Program, nil), Returning: n.Returning, AfterRow: n.AfterRow, Domains: tr.domains(n.Domains)}
+		CheckOptions: tr.checks(n.CheckOptions), Program: tr.program(&n.Program, nil), Returning: n.Returning, AfterRow: n.AfterRow, Domains: tr.domains(n.Domains)}
 	out.Security = append(n.Tenants.checks(t, false), out.Security...)
 	if n.Conflict != command.ConflictFails && !n.AnyKey {
 		if out.Arbiters, err = n.arbitersIn(t); err != nil {
@@ -227,7 +227,7 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 		}
 	}
 	if u := n.Updates; u != nil {
-		out.Updates = &Upsert{Where: tr.expr(u.Where), Visible: append(n.Tenants.checks(t, true), tr.checks(u.Visible)...)}
+		out.Updates = &Upsert{Where: tr.expr(u.Where)}
 		var assigned []int
 		for _, s := range u.Assign {
 			out.Updates.Assign = append(out.Updates.Assign, command.Assignment{Column: tr.columns[s.Column], Value: tr.expr(s.Value)})
@@ -236,7 +236,7 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 		if out.Updates.ModifyRows, err = tr.modifyRows(&u.ModifyRows, assigned); err != nil {
 			return nil, err
 		}
-		out.Updates.Checks = append(n.Tenants.checks(t, false), out.Updates.Checks...)
+		out.Updates.Checks = slices.Concat(n.Tenants.checks(t, true), n.Tenants.checks(t, false), out.Updates.Checks)
 		out.Updates.OldRow = len(t.Columns) + len(catalog.SystemColumns)
 	}
 	return out, cmp.Or(tr.err, out.DecodeRules())

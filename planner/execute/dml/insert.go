@@ -86,7 +86,7 @@ func (in *insertExecution) insertRows(ctx context.Context) error {
 	in.limited, in.serial = true, in.serialValues(ctx)
 	c := in.observedBy(afterRowSink(in.triggers.insert), wr, n.Table, command.Create, n.Program.Set)
 	in.constraints, in.arbitrated = c, c != nil && slices.ContainsFunc(c.Indexes, n.IsArbiter)
-	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.Table.Follows() || in.triggers.insert != nil
+	in.keepsValues = !n.Table.Placement.Static || c != nil || n.Updates != nil || n.CheckOptions != nil || n.Table.Follows() || in.triggers.insert != nil
 	if in.enableBulkLoad(c); in.loader != nil {
 		defer in.loader.close()
 	}
@@ -167,7 +167,28 @@ func (in *insertExecution) writePass(ctx context.Context, c *constraint.Set) err
 	if n.Updates != nil {
 		return in.upsert(ctx)
 	}
+	if err := in.checkOptions(in.newRows...); err != nil {
+		return err
+	}
 	return in.write(ctx, c)
+}
+
+// checkOptions applies plan.Insert.CheckOptions to rows that are known to have no conflict. Their subqueries do not see the
+// statement's own writes.
+func (in *insertExecution) checkOptions(rows ...plan.InsertedRow) error {
+	if in.n.CheckOptions == nil {
+		return nil
+	}
+	defer in.wr.Tx.ReadWriteSet().ReadStatementSnapshot()()
+	env := &in.wr.Env
+	defer func(outer []datum.Datum) { env.Row = outer }(env.Row)
+	for _, row := range rows {
+		env.Row = row.Values
+		if err := command.CheckViewOptions(in.n.CheckOptions, env, in.n.Table); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // write creates the rows in newRows, enforces constraints and prepares the RETURNING rows.

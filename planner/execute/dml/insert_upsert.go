@@ -54,7 +54,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	for _, row := range in.newRows {
 		have := existing[row.ID]
 		if have == nil {
-			if err := found.checkViewOptions(row.Values); err != nil {
+			if err := in.checkOptions(row); err != nil {
 				return err
 			}
 			missing, order = append(missing, row), append(order, true)
@@ -92,7 +92,6 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	updated := wr.Affected
 	create := &plan.Insert{Table: t, Returning: n.Returning}
 	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
-	create.Program.Checks = n.Program.Checks
 	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
 	in.n, in.newRows, wr.Rows = create, missing, nil
 	if err := in.write(ctx, in.observedBy(collectInto(&events.inserted, in.triggers.insert), wr, t, command.Create, nil)); err != nil {

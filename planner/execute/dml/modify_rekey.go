@@ -36,25 +36,13 @@ type rekeyedRows struct {
 	removed bool // the rows have been deleted under their old keys
 }
 
-// add checks and adds a row from the statement's query, with its old and new ids.
-func (r *rekeyedRows) add(f *rowsToModify, from, to object.ID, row []datum.Datum, encoded []byte) error {
-	t, env := f.m.Table, &f.wr.Env
+// add adds a row from the statement's query, with its old and new ids.
+func (r *rekeyedRows) add(m *plan.ModifyRows, from, to object.ID, row []datum.Datum, encoded []byte) {
 	row = slices.Clone(row)
-	values, old := row[:len(t.Columns):len(t.Columns)], row[f.m.OldRow:]
-	outer := env.Row
-	env.Row = values
-	err := command.CheckRowSecurity(f.m.Program.Checks, false, env, t.Name)
-	if err == nil {
-		err = command.CheckViewOptions(f.m.Program.Checks, env, t)
-	}
-	env.Row = outer
-	if err != nil {
-		return err
-	}
+	values, old := slices.Clip(row[:len(m.Table.Columns)]), row[m.OldRow:]
 	r.gone = append(r.gone, from)
 	r.made = append(r.made, plan.InsertedRow{ID: to, Row: encoded, Values: values})
 	r.changes = append(r.changes, constraint.RowChange{Old: old, New: values})
-	return nil
 }
 
 // rekey deletes all rows under their old keys before it creates them under the new ones, so that one row can take

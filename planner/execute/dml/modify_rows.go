@@ -1,7 +1,6 @@
 package dml
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -210,6 +209,9 @@ type rowsToModify struct {
 }
 
 func (f *rowsToModify) add(ctx context.Context, row []datum.Datum) error {
+	if err := f.m.CheckTarget(row); err != nil {
+		return err
+	}
 	id, err := f.m.ID(row)
 	if err != nil {
 		return err
@@ -253,11 +255,8 @@ func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Da
 			return err
 		}
 	}
-	encoded, err := f.m.NewRow(&f.wr.Env, row)
+	encoded, err := f.newRow(row)
 	if err != nil {
-		return err
-	}
-	if err := f.checkViewOptions(row); err != nil {
 		return err
 	}
 	size := stmt.RowOverhead + int64(len(id)+len(encoded))
@@ -266,9 +265,7 @@ func (f *rowsToModify) compute(ctx context.Context, id object.ID, row []datum.Da
 	} else if other == id {
 		f.ids, f.rows = append(f.ids, id), append(f.rows, encoded)
 	} else {
-		if err := f.rekeyed.add(f, id, other, row, encoded); err != nil {
-			return err
-		}
+		f.rekeyed.add(f.m, id, other, row, encoded)
 		size += operator.RowBytes(row)
 	}
 	if err := f.charge(ctx, size); err != nil {
@@ -307,19 +304,10 @@ func (f *rowsToModify) charge(ctx context.Context, size int64) error {
 	return f.wr.Held.Add(ctx, size)
 }
 
-// checkViewOptions checks a new row against the conditions that partitions cannot evaluate (see plan.ModifyRows.Checks).
-// Their queries do not see the statement's own writes.
-func (f *rowsToModify) checkViewOptions(row []datum.Datum) error {
-	if f.m.Checks == nil {
-		return nil
+// newRow calls plan.ModifyRows.NewRow. The subqueries of its checks do not see the statement's own writes.
+func (f *rowsToModify) newRow(row []datum.Datum) ([]byte, error) {
+	if f.m.Checks != nil {
+		defer f.wr.Tx.ReadWriteSet().ReadStatementSnapshot()()
 	}
-	defer f.wr.Tx.ReadWriteSet().ReadStatementSnapshot()()
-	env := &f.wr.Env
-	outer := env.Row
-	defer func() { env.Row = outer }()
-	env.Row = row[:len(f.m.Table.Columns)]
-	if err := command.CheckRowSecurity(f.m.Checks, false, env, cmp.Or(f.m.Named, f.m.Table).Name); err != nil {
-		return err
-	}
-	return command.CheckViewOptions(f.m.Checks, env, f.m.Table)
+	return f.m.NewRow(&f.wr.Env, row)
 }

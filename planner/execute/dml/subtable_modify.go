@@ -133,6 +133,9 @@ func (s *subtableModify) writeRun(ctx context.Context) error {
 	}
 	eachRow := func(add func([]datum.Datum) error) (err error) {
 		for err == nil && s.next != nil && s.tableOf(s.next) == w.Table.OID {
+			if err := s.m.CheckTarget(s.next); err != nil {
+				return err
+			}
 			if err = add(w.rowFor(s.next, s.m.Subtables.Set)); err == nil {
 				err = s.advance(ctx)
 			}

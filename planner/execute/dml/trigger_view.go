@@ -25,7 +25,7 @@ type viewWrite struct {
 }
 
 func (wr *Writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *trigger.Write) error {
-	v := &viewWrite{wr: wr, view: n.Table, triggers: triggers, checks: slices.Concat(n.Security, n.Program.Checks), returning: n.Program.Project}
+	v := &viewWrite{wr: wr, view: n.Table, triggers: triggers, checks: slices.Concat(n.Security, n.CheckOptions, n.Program.Checks), returning: n.Program.Project}
 	err := wr.eachInputRow(ctx, n, func(row inputRow) error {
 		values, err := n.Values(&wr.Env, row.index, row.values, nil, nil)
 		if err != nil {
@@ -43,7 +43,7 @@ func (wr *Writer) insertIntoView(ctx context.Context, n *plan.Insert, triggers *
 }
 
 func (wr *Writer) modifyView(ctx context.Context, m *plan.ModifyRows, triggers *trigger.Write) error {
-	v := &viewWrite{wr: wr, view: m.Table, triggers: triggers, checks: slices.Concat(m.Checks, m.Program.Checks), returning: m.Returning}
+	v := &viewWrite{wr: wr, view: m.Table, triggers: triggers, checks: m.Checks, returning: m.Returning}
 	err := wr.eachRow(ctx, m.Source, func(row []datum.Datum) error {
 		row = operator.Clone(row)
 		if err := m.CheckBeforeTriggers(&wr.Env, row); err != nil {

@@ -52,6 +52,10 @@ var policySets = [][]string{
 		"CREATE POLICY mine ON member USING (who = current_user)", "ALTER TABLE member ENABLE ROW LEVEL SECURITY"},
 	{"CREATE POLICY m ON d USING (owner IS NULL OR id NOT IN (SELECT m.level FROM public.member m WHERE m.who <> current_user))", "ALTER TABLE d FORCE ROW LEVEL SECURITY"},
 	{"CREATE POLICY m ON d TO author USING (level = 1 OR NOT EXISTS (SELECT 1 FROM member WHERE member.level = id))", "CREATE POLICY low ON d AS RESTRICTIVE FOR DELETE USING (level < ALL (SELECT level + 3 FROM member))"},
+	{"CREATE POLICY r ON d FOR SELECT USING (EXISTS (SELECT FROM member m WHERE m.level >= d.level AND m.who = current_user))",
+		"CREATE POLICY w ON d FOR INSERT WITH CHECK (EXISTS (SELECT FROM member m WHERE m.level > d.level AND m.who = d.owner))",
+		"CREATE POLICY u ON d FOR UPDATE USING ((SELECT count(*) FROM member m WHERE m.level < d.level) < 5) WITH CHECK (body IS NOT NULL)",
+		"CREATE POLICY x ON d FOR DELETE USING (true)", "CREATE POLICY named ON d AS RESTRICTIVE FOR DELETE USING (pg_has_role(owner, 'member'))"},
 	{"CREATE POLICY m ON d USING (id IN (SELECT id FROM d))"},
 	{"CREATE POLICY m ON d USING (level IN (SELECT level FROM member))", "CREATE POLICY back ON member USING (level IN (SELECT level FROM d))", "ALTER TABLE member ENABLE ROW LEVEL SECURITY"},
 }
@@ -78,6 +82,12 @@ var uses = []string{
 	"UPDATE d SET body = 'z'", "UPDATE d SET body = 'z' WHERE id = 1", "UPDATE d SET body = 'z' WHERE id = 4 RETURNING id", "UPDATE d SET level = level + 1 WHERE id < 3",
 	"UPDATE d SET level = 4", "UPDATE d SET level = 1", "UPDATE d SET owner = 'editor' WHERE id = 1", "UPDATE d SET owner = 'author' RETURNING 1", "UPDATE d SET level = NULL WHERE id = 2",
 	"UPDATE d SET body = 'x' WHERE id = 2",
+	"MERGE INTO d USING (VALUES (1), (2), (7)) s(id) ON d.id = s.id WHEN MATCHED THEN UPDATE SET body = 'm' WHEN NOT MATCHED AND s.id = 7 THEN INSERT VALUES (7, 'author', 1)",
+	"MERGE INTO d USING (VALUES (1)) s(id) ON d.id = s.id WHEN MATCHED THEN UPDATE SET level = 4",
+	"MERGE INTO d USING (VALUES (3)) s(id) ON d.id = s.id WHEN MATCHED THEN UPDATE SET level = 1",
+	"MERGE INTO d USING (VALUES (1), (3)) s(id) ON d.id = s.id WHEN MATCHED THEN DELETE",
+	"MERGE INTO d USING (VALUES (1), (3)) s(id) ON d.id = s.id WHEN MATCHED AND d.level = 1 THEN DELETE WHEN MATCHED THEN DO NOTHING",
+	"MERGE INTO d USING (VALUES (4)) s(id) ON d.id = s.id WHEN NOT MATCHED THEN INSERT VALUES (4, 'author', 2)",
 	"DELETE FROM d WHERE id = (SELECT min(id) FROM d)",
 	"DELETE FROM d", "DELETE FROM d WHERE id = 1", "DELETE FROM d WHERE level < 3", "DELETE FROM d WHERE id = 3 RETURNING 1",
 }
