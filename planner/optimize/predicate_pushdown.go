@@ -203,10 +203,14 @@ func (j *joinPlanner) withCondition(n joinNode, c condition) joinNode {
 // NULL-extended rows.
 func (j *joinPlanner) simplifyOuterJoin(n *outerJoin, c condition) {
 	drops := func(side joinNode) bool {
-		return rejectsNulls(c.Expr, func(column int) bool {
+		if neverTrue(c.Expr) { // innerJoin.push needs this condition to pass any join
+			return true
+		}
+		inSide := func(column int) bool {
 			l := j.leafOf(column)
 			return l != nil && side.relations().has(l.number)
-		}) && j.planner.Rules.Apply(rule.SimplifyOuterJoin)
+		}
+		return rejectsNulls(c.Expr, inSide) && j.planner.Rules.Apply(rule.SimplifyOuterJoin)
 	}
 	switch n.kind {
 	case plan.LeftJoin:
