@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"reflect"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -77,21 +78,13 @@ func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, e
 	return actor, nil
 }
 
-// modifyFilter returns the policies' filter on the rows that an UPDATE or DELETE finds. If reads is true, the statement reads
-// columns, so the SELECT policies apply as well.
-func (b *rowSecurityBinder) modifyFilter(t *catalog.Table, kind command.WriteKind, reads bool) (expr.Expr, error) {
-	if reads {
-		return b.policyFilter(t, policyCommand(kind), catalog.SelectRows)
-	}
-	return b.policyFilter(t, policyCommand(kind))
-}
-
-// policyCommand returns the command whose policies apply to an UPDATE or DELETE.
-func policyCommand(kind command.WriteKind) catalog.RowSecurityCommand {
-	if kind == command.Update {
-		return catalog.UpdateRows
-	}
-	return catalog.DeleteRows
+// checksRepeatFilter reports whether each UPDATE policy that applies to the statement has the same condition for new rows as for
+// existing ones.
+func (b *rowSecurityBinder) checksRepeatFilter(t *catalog.Table) bool {
+	permissive, restrictive := b.config.Catalog.Actor(b.privileges.effectiveRole()).RowSecurityPolicies(t, catalog.UpdateRows)
+	return !slices.ContainsFunc(slices.Concat(permissive, restrictive), func(p *catalog.RowSecurityPolicy) bool {
+		return p.Check != nil && !reflect.DeepEqual(p.Check, p.Using)
+	})
 }
 
 // newRowChecks returns the checks for the new rows of an INSERT or UPDATE. If reads is true, the statement reads columns, so

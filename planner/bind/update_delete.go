@@ -138,7 +138,7 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	out := &plan.Modify{Kind: m.kind, Table: m.table.Table, Returning: m.columns != nil}
 	var secure expr.Expr
 	err := m.target.asOwner(func() (err error) {
-		secure, err = m.secure(out)
+		secure, err = m.secure(a, out)
 		return err
 	})
 	if err != nil {
@@ -147,30 +147,6 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: m.kind.String(), Columns: m.columns, Domains: m.domains, Cacheable: true}
 	p.Root, err = m.root(a, out, secure)
 	return p, err
-}
-
-// secure applies row security and the session's tenant. It stores the checks on new rows in out, and returns the filter on
-// existing rows. A MERGE finds all rows that the role may read, and fails if it may not change one of them.
-func (m *modifyBinder) secure(out *plan.Modify) (filter expr.Expr, err error) {
-	security, t, reads := m.binder.security, m.table.Table, m.scope.relations[0].read
-	if m.kind == command.Update {
-		if out.Program.Checks, err = security.newRowChecks(t, catalog.UpdateRows, reads); err != nil {
-			return nil, err
-		}
-		out.Program.Checks = append(out.Program.Checks, m.target.checks...)
-	}
-	if m.isMergeAction {
-		if m.targetChecks, err = security.policyChecks(t, rowCheckSpec{command: policyCommand(m.kind), using: true}); err != nil {
-			return nil, err
-		}
-		filter, err = security.policyFilter(t, catalog.SelectRows)
-	} else {
-		filter, err = security.modifyFilter(t, m.kind, reads)
-	}
-	if err != nil || m.target.expansion != nil { // each subtable is confined
-		return filter, err
-	}
-	return security.confine(t, filter)
 }
 
 // root returns the root node of the statement's plan. If the statement can be pushed down, it fills in the node

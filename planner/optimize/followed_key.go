@@ -128,6 +128,69 @@ func (j *joinPlanner) readsOneGroup(l *relationLeaf, groups object.TableID) bool
 	return a != nil && (a.SinglePartition() || a.InOneGroup() || a.BySecondaryKey() || a.ByHintedKey() && a.Entries.IsSingleKey())
 }
 
+// reversalScatters reports whether the right side of a semi-join would visit all partitions if it were read first, although the
+// left side finds its rows by a key, and the join conditions name the placement group of their matches.
+func (j *joinPlanner) reversalScatters(n *outerJoin) bool {
+	left, right := tableOf(n.left), tableOf(n.right)
+	if left == nil || right == nil || right.Table.Placement.Group.Columns == 0 || left.Table.Placement.Group != right.Table.Placement.Group {
+		return false
+	}
+	groupKey := right.Table.PrimaryKey[:right.Table.Placement.Group.Columns]
+	if k := right.Table.FollowedKey(); k != nil {
+		groupKey = k.Columns
+	}
+	for _, column := range groupKey {
+		isJoinKey := func(c condition) bool {
+			_, own := j.equalSides(c, n.left.relations(), n.right.relations())
+			key := underlyingColumn(own)
+			return key != nil && key.Index == right.Base+column
+		}
+		if !slices.ContainsFunc(n.on, isJoinKey) {
+			return false
+		}
+	}
+	return !scatters(j.trialAccess(n.left.(*relationLeaf))) && scatters(j.trialAccess(n.right.(*relationLeaf)))
+}
+
+// scatters reports whether an access, which may be nil, has no key that selects partitions.
+func scatters(a *plan.Access) bool {
+	return a == nil || a.All && a.Entries == nil && a.ParentKeys == nil && a.JoinedGroup == nil
+}
+
+// barrierScatterCost returns scatterCost if n is a security barrier that would visit all partitions unless the join passes it
+// keys, while another relation reads a single one of its placement groups. Otherwise it returns 0.
+func (j *joinPlanner) barrierScatterCost(n joinNode) float64 {
+	l, ok := n.(*relationLeaf)
+	if !ok || tableOf(l) != nil || len(j.leaves) > maxConfinedRelations {
+		return 0
+	}
+	own := j.groupedAccess(l)
+	if own == nil || !scatters(own) {
+		return 0
+	}
+	for _, other := range j.leaves {
+		if a := j.groupedAccess(other); a != nil && a.Table.Placement.Group == own.Table.Placement.Group && a.InOneGroup() {
+			return scatterCost
+		}
+	}
+	return 0
+}
+
+// groupedAccess is like trialAccess for a table with placement groups, or for a security barrier around one. It returns nil for
+// any other relation.
+func (j *joinPlanner) groupedAccess(l *relationLeaf) *plan.Access {
+	if r, ok := l.rel.(*logical.Subquery); ok && r.Query.SecurityBarrier && r.Query.Where != nil {
+		l = &relationLeaf{rel: r.Query.From}
+		for _, x := range slices.DeleteFunc(filterTerms(r.Query.Where), func(x expr.Expr) bool { return !CanPushDown(x) }) {
+			l.conds = append(l.conds, condition{Expr: x})
+		}
+	}
+	if t := tableOf(l); t == nil || !t.Table.Grouped() {
+		return nil
+	}
+	return j.trialAccess(l)
+}
+
 // preferLookUpsInGroup makes the search look up an item by the keys of the other items, instead of scanning it.
 func (s *joinSearch) preferLookUpsInGroup(item int) {
 	s.scanCost[item] += scatterCost

@@ -77,7 +77,7 @@ func newJoinSearch(j *joinPlanner, g *innerJoin, shortcuts []transitiveEquality)
 	}
 	for i, item := range g.items {
 		s.rows[i] = j.estimateRows(item)
-		s.scanCost[i] = s.rows[i] * transferCost
+		s.scanCost[i] = s.rows[i]*transferCost + j.barrierScatterCost(item)
 		if l, ok := item.(*relationLeaf); ok {
 			if t, ok := l.rel.(*logical.Table); ok {
 				if s.scanCost[i] += j.rowsExamined(t, l); t.Lock != nil {

@@ -154,6 +154,7 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 			continue
 		}
 		path := parameterizedPath{batched: batched, batch: 1, perRun: t.fixed, perRow: t.keyed, hashed: hashed, whole: whole.stageCost}
+		path.whole.fixed += j.barrierScatterCost(inner)
 		path.growth = 1 / j.reportedShare(tableOf(inner))
 		if batched >= 0 {
 			path.batch, path.perRow = lookUpBatchRows, t.keyed/defaultArrayKeys

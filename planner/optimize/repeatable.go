@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Repeatable reports whether q is known to return the same rows for the same parameters and to have no side
@@ -65,7 +66,8 @@ func (p *Planner) relationRepeatable(r logical.Relation) bool {
 	case *logical.Table:
 		return r.Lock == nil && (r.RowSecurityFilter == nil || !p.exprMayChange(r.RowSecurityFilter))
 	case *logical.ComputedRows:
-		return catalogOf(r) != nil
+		values, ok := r.Stage.(*plan.Values)
+		return ok && values.Columns == 0 || catalogOf(r) != nil // a query without FROM has a row without columns
 	case *logical.Subquery:
 		return r.Locks == nil && p.Repeatable(r.Query)
 	case *logical.SetOperation:

@@ -259,7 +259,7 @@ func (j *joinPlanner) reverseSemiJoin(n *outerJoin) (*subplan, error) {
 		return nil, nil
 	}
 	keys := j.semiJoinKeys(n)
-	if keys == nil && !j.hasAtMostOneRow(n.right) {
+	if keys == nil && !j.hasAtMostOneRow(n.right) || j.reversalScatters(n) {
 		return nil, nil
 	}
 	s := j.searchBothOrders(n)

@@ -9,13 +9,14 @@ type Rule uint8
 const (
 	// The binder.
 
-	InlineFunction Rule = iota // an SQL function that is one expression is replaced by it
-	InlineQuery                // a set-returning SQL function in FROM is replaced by its query
-	InlineTrigger              // a trigger that only sets timestamps becomes an assignment
-	SubqueryAsList             // IN (VALUES ...) and IN (SELECT unnest(...)) become lists
-	PruneSubtables             // the subtables that cannot have a matching row are not read
-	PushDownWrite              // the partitions evaluate an UPDATE or DELETE without a query
-	PushDownUpsert             // the partitions evaluate ON CONFLICT DO UPDATE
+	InlineFunction   Rule = iota // an SQL function that is one expression is replaced by it
+	InlineQuery                  // a set-returning SQL function in FROM is replaced by its query
+	InlineTrigger                // a trigger that only sets timestamps becomes an assignment
+	SubqueryAsList               // IN (VALUES ...) and IN (SELECT unnest(...)) become lists
+	PruneSubtables               // the subtables that cannot have a matching row are not read
+	PushDownWrite                // the partitions evaluate an UPDATE or DELETE without a query
+	PushDownUpsert               // the partitions evaluate ON CONFLICT DO UPDATE
+	OmitImpliedCheck             // an UPDATE does not check a new row against a policy whose columns keep their values
 
 	// Conditions.
 
@@ -135,6 +136,7 @@ var names = [count]string{
 	PruneSubtables:         "PruneSubtables",
 	PushDownWrite:          "PushDownWrite",
 	PushDownUpsert:         "PushDownUpsert",
+	OmitImpliedCheck:       "OmitImpliedCheck",
 	NormalizeCondition:     "NormalizeCondition",
 	DecideCondition:        "DecideCondition",
 	ExpandRowKey:           "ExpandRowKey",

@@ -1,0 +1,110 @@
+-- Policies whose subqueries and functions depend on the row.
+CREATE ROLE rc_kim;
+CREATE SCHEMA rc;
+GRANT ALL ON SCHEMA rc TO rc_kim;
+SET search_path = rc;
+CREATE TABLE member (org int, who text, until int, spare int, PRIMARY KEY (org, who));
+CREATE TABLE doc (id int PRIMARY KEY, org int, day int, rights jsonb, body text);
+CREATE TABLE seen (id int);
+INSERT INTO member VALUES (1, 'rc_kim', 5), (2, 'rc_lee', 9), (3, 'rc_kim', 9);
+INSERT INTO doc VALUES (1, 1, 1, '{}'), (2, 1, 7, '{}'), (3, 2, 1, '{}'), (4, 2, 1, '{"rc_kim": true}'), (5, 3, 1, '{}');
+GRANT ALL ON doc, seen TO rc_kim;
+ALTER TABLE doc ENABLE ROW LEVEL SECURITY;
+CREATE POLICY by_member ON doc USING (EXISTS (SELECT FROM member m WHERE m.org = doc.org AND until > day AND who = (SELECT current_user)));
+CREATE POLICY by_right ON doc FOR SELECT USING (EXISTS (SELECT FROM jsonb_each_text(rights) r WHERE r.key = current_user AND r.value::bool));
+CREATE FUNCTION peek(int) RETURNS bool COST 0.0001 LANGUAGE plpgsql AS 'BEGIN INSERT INTO seen VALUES ($1); RETURN true; END';
+PREPARE docs (int) AS SELECT id FROM doc WHERE id >= $1 ORDER BY id;
+SET ROLE rc_kim;
+EXECUTE docs (1);
+RESET ROLE;
+GRANT SELECT ON member TO rc_kim;
+EXECUTE docs (1);
+SET ROLE rc_kim;
+EXECUTE docs (1);
+EXECUTE docs (2);
+-- A function of the client sees only the visible rows, and each of them once.
+SELECT id FROM doc WHERE peek(id) ORDER BY id;
+SELECT id FROM doc WHERE peek(id + 10) ORDER BY id FOR UPDATE;
+UPDATE doc SET body = 'x' WHERE peek(id + 20);
+DELETE FROM doc WHERE NOT peek(id + 30);
+SELECT id FROM seen ORDER BY id;
+BEGIN;
+DECLARE c CURSOR FOR SELECT id FROM doc ORDER BY id FOR UPDATE;
+FETCH c;
+FETCH c;
+UPDATE doc SET body = 'current' WHERE CURRENT OF c RETURNING id, body;
+COMMIT;
+-- An update that leaves the policy's columns alone passes, and one that changes them is checked.
+UPDATE doc SET body = 'y' WHERE id = 1 RETURNING id;
+UPDATE doc SET day = 6 WHERE id = 1;
+UPDATE doc SET (body, org) = (SELECT 'z', 2) WHERE id = 1;
+-- MERGE fails on a row that the role may read but not change.
+MERGE INTO doc USING (VALUES (3), (5)) s (id) ON doc.id = s.id WHEN MATCHED THEN UPDATE SET body = 'merged';
+MERGE INTO doc USING (VALUES (4)) s (id) ON doc.id = s.id WHEN MATCHED THEN UPDATE SET org = 1;
+MERGE INTO doc USING (VALUES (4)) s (id) ON doc.id = s.id WHEN MATCHED THEN DELETE;
+MERGE INTO doc USING (VALUES (4)) s (id) ON doc.id = s.id WHEN MATCHED THEN DO NOTHING;
+MERGE INTO doc USING (VALUES (3)) s (id) ON doc.id = s.id WHEN NOT MATCHED THEN INSERT VALUES (s.id, 1, 1);
+WITH own AS (UPDATE doc SET body = 'with' WHERE id IN (1, 4) RETURNING id)
+  MERGE INTO seen USING own ON seen.id = -own.id WHEN NOT MATCHED THEN INSERT VALUES (-own.id);
+RESET ROLE;
+SELECT id, org, body FROM doc ORDER BY id;
+-- The names keep their meaning.
+ALTER TABLE member ADD COLUMN day int DEFAULT 0;
+ALTER TABLE doc ADD COLUMN until int DEFAULT 0;
+ALTER TABLE doc RENAME COLUMN org TO team;
+ALTER TABLE doc RENAME COLUMN day TO org;
+ALTER TABLE doc RENAME COLUMN rights TO value;
+ALTER TABLE member RENAME COLUMN until TO expires;
+ALTER TABLE doc RENAME TO m;
+ALTER TABLE member RENAME TO doc;
+SET ROLE rc_kim;
+SELECT id FROM m ORDER BY id;
+RESET ROLE;
+-- The columns on both sides of a subquery stay.
+ALTER TABLE doc DROP COLUMN expires;
+ALTER TABLE doc ALTER COLUMN expires TYPE bigint;
+ALTER TABLE m DROP COLUMN org;
+ALTER TABLE m DROP COLUMN value;
+ALTER TABLE m ALTER COLUMN team TYPE bigint;
+DROP TABLE doc;
+ALTER TABLE doc DROP COLUMN spare, DROP COLUMN day;
+ALTER TABLE m DROP COLUMN until;
+ALTER TABLE m DROP COLUMN value CASCADE;
+SELECT policyname FROM pg_policies WHERE schemaname = 'rc';
+SET ROLE rc_kim;
+SELECT id FROM m ORDER BY id;
+RESET ROLE;
+-- A check that reads its own table does not see the rows of its statement.
+CREATE TABLE quota (id int PRIMARY KEY, org int, n int, twice int GENERATED ALWAYS AS (2 * n) STORED);
+GRANT ALL ON quota TO rc_kim;
+ALTER TABLE quota ENABLE ROW LEVEL SECURITY;
+CREATE POLICY r ON quota FOR SELECT USING (true);
+CREATE POLICY w ON quota FOR INSERT WITH CHECK ((SELECT count(*) FROM quota q WHERE q.org = quota.org AND q.id < quota.id) < 2);
+CREATE POLICY u ON quota FOR UPDATE USING (EXISTS (SELECT FROM doc d WHERE d.expires > quota.twice));
+SET ROLE rc_kim;
+INSERT INTO quota SELECT g, 1, 1 FROM generate_series(1, 40) g;
+INSERT INTO quota VALUES (41, 1, 1);
+INSERT INTO quota VALUES (41, 2, 1), (42, 2, 1), (43, 2, 1) ON CONFLICT (id) DO UPDATE SET n = 2;
+INSERT INTO quota VALUES (50, 3, 100) ON CONFLICT (id) DO UPDATE SET n = 2; -- the policy for UPDATE does not apply
+UPDATE quota SET n = 5 WHERE id = 1;
+UPDATE quota SET n = 4 WHERE id = 1;
+RESET ROLE;
+-- The whole row, the system catalogs, and a table with partitions in the subquery.
+CREATE TABLE grants (org int, body text) PARTITION BY LIST (org);
+CREATE TABLE grants_1 PARTITION OF grants FOR VALUES IN (1);
+CREATE TABLE grants_n PARTITION OF grants DEFAULT;
+INSERT INTO grants VALUES (1, 'with'), (3, 'other');
+GRANT SELECT ON grants TO rc_kim;
+ALTER POLICY by_member ON m USING (EXISTS (SELECT FROM grants g WHERE g.org = m.team AND g.body = to_jsonb(m) ->> 'body'));
+CREATE POLICY by_role ON m USING (EXISTS (SELECT FROM pg_roles r WHERE r.rolname = current_user AND length(r.rolname) = m.id + 1));
+SET ROLE rc_kim;
+SELECT id FROM m ORDER BY id;
+UPDATE m SET body = 'changed' WHERE id = 1;
+DELETE FROM m WHERE id > 1 RETURNING id;
+RESET ROLE;
+DEALLOCATE docs;
+RESET search_path;
+SET client_min_messages = warning;
+DROP SCHEMA rc CASCADE;
+RESET client_min_messages;
+DROP ROLE rc_kim;
