@@ -28,7 +28,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Database: s.conn.Database, FirstDatabase: s.backend.firstDatabase(),
 			Settings: s.settings.List, Cursors: s.portals.ListCursors, Prepared: s.statements.List, LastValue: s.sequences.LastValue,
 			Size: s.cluster.TableSize, Sessions: s.cluster.ListActivity, AdvisoryLocks: s.cluster.ListLocks, LockState: s.cluster.ListContention,
-			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.ShownPlacements,
+			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, PolicyText: s.policyText, Placements: s.settings.ShownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.ListAvailableLocks,
 			ReplicationSlots: s.replication.ListSlots, Counters: s.cluster.ReadCounters, Started: datum.Micros(s.backend.started),
 			StatisticsSummary: s.backend.deps.Executor.Statistics().Summary, UnanalyzedChanges: s.cluster.UnanalyzedChanges,
@@ -47,6 +47,18 @@ func (s *Session) deparse(view *catalog.Table) (string, bool) {
 	defer held.Release()
 	source := s.names.Source()
 	return deparse.View(s.frame.Ctx, view, s.viewConfig(source.Snapshot, &held), source)
+}
+
+// policyText calls bind.PolicyText and charges the memory to the session. A condition that cannot be bound is shown as it was
+// written.
+func (s *Session) policyText(t *catalog.Table, condition *catalog.StoredExpr) *catalog.View {
+	held := memory.Reservation{Account: s.conn.Memory}
+	defer held.Release()
+	text, err := bind.PolicyText(s.frame.Ctx, t, condition, s.viewConfig(s.names.Source().Snapshot, &held))
+	if err != nil {
+		return condition.Source()
+	}
+	return text
 }
 
 // viewColumns calls bind.ViewColumns and charges the memory to the session.

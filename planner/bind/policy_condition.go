@@ -20,10 +20,8 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	if n.recording { // the policy's creator needs no privileges on the tables that it reads
 		defer b.privileges.setAside()()
 	}
-	rows := RowScope(t)
-	n.restoreNames(rows.relations[0], t, ast.TableName{Name: n.tables[0].Name})
 	noParams := pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a policy expression")
-	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: rows, NoParams: noParams})
+	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: policyScope(t, n), NoParams: noParams})
 	if err == nil {
 		x, err = b.folder.Fold(x)
 	}
@@ -37,6 +35,20 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 		n.noteColumns(b.privileges.required)
 	}
 	return x, nil
+}
+
+// policyScope returns the row of t, under the names that it had when a condition was stored.
+func policyScope(t *catalog.Table, n *storedNames) *Scope {
+	row := RowScope(t)
+	n.restoreNames(row.relations[0], t, ast.TableName{Name: n.tables[0].Name})
+	return row
+}
+
+const policyQueryPrefix = "SELECT ("
+
+// policyQuery returns a query whose only item is a condition that is stored as text.
+func policyQuery(snap *catalog.Snapshot, c *catalog.StoredExpr) string {
+	return policyQueryPrefix + c.Source().Query(snap, expr.QuoteIdent) + "\n)"
 }
 
 // policyCondition returns a stored row security condition as an expression over t's rows.
@@ -63,7 +75,7 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 			return nil, pgerror.New(pgerror.UndefinedTable, "a table or column used by a policy for relation \"%s\" no longer exists", t.Name)
 		}
 	}
-	stmt, err := b.views.parse("SELECT (" + c.Source().Query(b.config.Catalog, expr.QuoteIdent) + "\n)")
+	stmt, err := b.views.parse(policyQuery(b.config.Catalog, c))
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}

@@ -83,14 +83,20 @@ func BindQueryText(ctx context.Context, text string, c Config) (*QueryBindings, 
 }
 
 func (b *Binder) recordBindings(s *ast.Select) (*QueryBindings, error) {
+	m := b.startBindings(s)
+	_, err := b.queries.query(s, nil, nil)
+	return m, err
+}
+
+// startBindings makes b record the bindings of s, which the caller then binds.
+func (b *Binder) startBindings(s *ast.Select) *QueryBindings {
 	m := &QueryBindings{
 		Query: s, Bound: map[ast.Expr]expr.Expr{}, Columns: map[*ast.ColumnRef][]ColumnOrigin{}, Tables: map[*ast.Table]*catalog.Table{},
 		Names: map[ast.TableExpr][]string{}, Merged: map[*ast.Join][]string{}, Routines: map[*ast.Call]object.OID{},
 		binder: &b.Exprs, selections: map[*ast.Select]*selectBuilder{}, items: map[*scopeRelation]ast.TableExpr{}, origins: map[logical.ColumnID]ColumnOrigin{},
 	}
 	b.Exprs.bindings, b.columns.bindings, b.queries.bindings = m, m, m
-	_, err := b.queries.query(s, nil, nil)
-	return m, err
+	return m
 }
 
 // Output returns the names and types of the output columns of s, which is the query or one of its subqueries.

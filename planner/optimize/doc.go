@@ -23,6 +23,10 @@
 // A condition that is the same for all rows is evaluated before any of them is read (one_time_filter.go). A join is
 // skipped if an input that it needs is known to be empty, for example because its conditions contradict each other (empty.go).
 //
+// The terms of a row security policy that partitions cannot evaluate form a security barrier around their table
+// (row_security.go). Only conditions that can reveal nothing are pushed into it (barrier.go), and its rows are locked above it
+// (lock_revision.go).
+//
 // A comparison of the USING column of a full join with constants restricts both sides of the join (full_join.go).
 //
 // Two steps change the finished plan. UseTableOrder makes scans return their first rows in primary key order, if the order is

@@ -28,7 +28,7 @@ func pgPolicy(r *rowEmitter) {
 			r.set("polroles", datum.NewArray(datum.OID, roles))
 			for column, cond := range map[string]*catalog.StoredExpr{"polqual": p.Using, "polwithcheck": p.Check} {
 				if cond != nil {
-					r.set(column, r.conditionOf(cond, func(x []byte) string { return nodeTree(x, "") }))
+					r.set(column, r.conditionOf(c.table, cond, func(x []byte) string { return nodeTree(x, "") }))
 				}
 			}
 			if !r.emit() {
@@ -54,7 +54,7 @@ func pgPolicies(r *rowEmitter) {
 			r.set("cmd", text(p.Command.String()))
 			for column, cond := range map[string]*catalog.StoredExpr{"qual": p.Using, "with_check": p.Check} {
 				if cond != nil {
-					r.set(column, r.conditionOf(cond, func(x []byte) string { return r.encodedExprText(x, false) }))
+					r.set(column, r.conditionOf(c.table, cond, func(x []byte) string { return r.encodedExprText(x, false) }))
 				}
 			}
 			if !r.emit() {
@@ -66,11 +66,15 @@ func pgPolicies(r *rowEmitter) {
 
 // conditionOf returns the text of a row security condition. A condition with subqueries is stored as text.
 // Any other condition is formatted by show.
-func (s *Source) conditionOf(c *catalog.StoredExpr, show func(encoded []byte) string) datum.Datum {
-	if c.Names != nil {
-		return text("(" + s.storedText(c.Source()) + ")")
+func (s *Source) conditionOf(t *catalog.Table, c *catalog.StoredExpr, show func(encoded []byte) string) datum.Datum {
+	if c.Names == nil {
+		return text(show(c.Expr))
 	}
-	return text(show(c.Expr))
+	source := c.Source()
+	if s.PolicyText != nil {
+		source = s.PolicyText(t, c)
+	}
+	return text("(" + s.storedText(source) + ")")
 }
 
 func (s *Source) roleNames(roles []object.RoleID) datum.Datum {

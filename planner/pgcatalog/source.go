@@ -70,6 +70,8 @@ type Session struct {
 	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
 	// pretty-printing is not available.
 	Deparse func(view *catalog.Table) (query string, ok bool)
+	// PolicyText returns a row security condition with subqueries, with the current names for the row of its table. It may be nil.
+	PolicyText func(t *catalog.Table, condition *catalog.StoredExpr) *catalog.View
 	// ViewColumns returns the columns of a view's query, with the table columns that they come from. It may be nil.
 	ViewColumns func(snap *catalog.Snapshot, view *catalog.Table) ([]session.Column, error)
 	// Placements selects the tables whose placement the session sees. If it is nil, ExplicitPlacements applies.

@@ -144,6 +144,43 @@ func TestDumpOfLayeredViews(t *testing.T) {
 	run("dropdb", "relayered")
 }
 
+// TestDumpOfCorrelatedPolicies checks that a policy whose subqueries read the row keeps its meaning in a dump after renames, and
+// after a table in a subquery has gained a column with the name of one of the row's.
+func TestDumpOfCorrelatedPolicies(t *testing.T) {
+	run := runner(t)
+	run("createdb", "correlated")
+	run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "correlated", "-c", `
+		CREATE TABLE member (org int, until int); INSERT INTO member VALUES (1, 5), (2, 9);
+		CREATE TABLE doc (id int PRIMARY KEY, org int, day int); INSERT INTO doc VALUES (1, 1, 1), (2, 1, 7), (3, 3, 1), (4, 2, 8), (5, 2, 7);
+		CREATE ROLE policy_reader; GRANT SELECT ON member, doc TO policy_reader; ALTER TABLE doc ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY by_member ON doc USING (EXISTS (SELECT FROM member m WHERE m.org = doc.org AND until > day));
+		CREATE POLICY by_row ON doc AS RESTRICTIVE USING (day IN (SELECT x.day FROM (SELECT day) x WHERE to_jsonb(doc) ->> 'id' <> '5'))`)
+	for _, c := range []struct{ change, table, shown string }{
+		{"SELECT", "doc", "m.org = doc.org AND until > day"},
+		{"ALTER TABLE member ADD day int DEFAULT 0", "doc", "m.org = doc.org AND until > doc.day"},
+		{`ALTER TABLE doc RENAME org TO "Team"; ALTER TABLE doc RENAME day TO org`, "doc", `m.org = doc."Team" AND until > doc.org`},
+		{"ALTER TABLE doc RENAME TO paper", "paper", `m.org = paper."Team" AND until > paper.org`},
+		{"ALTER TABLE paper RENAME TO m", "m", `m.org = _m."Team" AND until > _m.org`},
+	} {
+		run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "correlated", "-c", c.change)
+		if got := run("psql", "-X", "-c", `\d `+c.table, "correlated"); !strings.Contains(got, c.shown) {
+			t.Errorf("after %s: want %s in\n%s", c.change, c.shown, got)
+		}
+		archive := filepath.Join(t.TempDir(), "correlated.dump")
+		run("pg_dump", "-Fc", "-f", archive, "correlated")
+		run("createdb", "recorrelated")
+		run("pg_restore", "--exit-on-error", "-d", "recorrelated", archive)
+		for _, database := range []string{"correlated", "recorrelated"} {
+			if got := run("psql", "-XAtqc", "SET ROLE policy_reader; SELECT id FROM "+c.table+" ORDER BY id", database); got != "1\n4\n" {
+				t.Errorf("after %s, database %s shows the rows %q, want 1 and 4", c.change, database, got)
+			}
+		}
+		run("dropdb", "recorrelated")
+	}
+	run("dropdb", "correlated")
+	run("dropuser", "policy_reader")
+}
+
 // TestDumpOfHostileDefinitions checks that the text of a view or a policy cannot smuggle statements into the script that
 // a superuser restores.
 func TestDumpOfHostileDefinitions(t *testing.T) {
