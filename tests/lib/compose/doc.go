@@ -22,6 +22,7 @@
 //   - An expression that writes or fails is either in a branch that is never taken, or in a clause that is evaluated
 //     exactly once for each row: the outermost select list, VALUES, SET or RETURNING.
 //   - LIMIT, DISTINCT ON and ARRAY have an order in which only indistinguishable rows tie.
-//   - A statement writes each row at most once, and never reads the journal that triggers and functions write.
+//   - A statement writes each row at most once. Its functions and triggers append to a journal, which it reads only
+//     from its own snapshot.
 //   - If different rows could raise different errors, [Statement.Diff] accepts any of them.
 package compose

@@ -22,6 +22,10 @@ func (g *generator) hazard(s scope, fails bool) (n *node, code string) {
 	switch {
 	case fails && g.chance(50):
 		n, code = sql("(SELECT id FROM ?)", pick(g.random, "plain", "hashed", "placed")), cardinalityViolation
+	case fails && g.chance(25):
+		return sql("fail()"), raiseException
+	case fails && g.chance(30):
+		n, code = sql("(SELECT current_setting('app.missing')::int)"), undefinedObject
 	case fails:
 		n, code = sql("(SELECT fail())"), raiseException
 	default:
@@ -59,4 +63,11 @@ func (g *generator) oncePerRow(s scope) *node {
 		hazard = sql("coalesce(?, ?)", g.integer(s), hazard).orChild(0, 1)
 	}
 	return hazard.or("1")
+}
+
+// guardedDivision returns two conjuncts for WHERE, of which the first keeps the second from dividing by zero.
+// PostgreSQL tests the cheaper condition first. The relation must be a table, so that its column is not a constant.
+func (g *generator) guardedDivision(r relation) *node {
+	positive := pick(g.random, "(SELECT min(a) FROM plain)", "(SELECT session_tenant())", "(SELECT a FROM hashed WHERE id = 1)")
+	return sql("?.b = ? AND 12 / ?.b > 2", r.name, positive, r.name).or("true")
 }

@@ -61,6 +61,9 @@ func (g *generator) integerLeaf(s scope) *node {
 	if r, found := g.anyRelation(s); found && g.chance(65) {
 		return g.column(r)
 	}
+	if g.chance(8) { // the statement must not see the rows that its functions and triggers add
+		return sql(pick(g.random, "(SELECT count(*)::int FROM journal)", "journal_size()"))
+	}
 	return g.integerValue()
 }
 

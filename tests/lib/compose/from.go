@@ -74,6 +74,8 @@ func (g *generator) fromItem(s scope, mayBeLateral bool) (*node, relation) {
 	switch {
 	case g.chance(3):
 		return sql("of_tenant(?) ?", g.integer(s.operand()), r.name), r
+	case g.chance(3):
+		return g.generatedRows(s.operand(), r, lateral), r
 	case g.chance(15) && g.takeSubquery(s):
 		var query *node
 		query, r.unique = g.derivedTable(s)
@@ -82,7 +84,22 @@ func (g *generator) fromItem(s scope, mayBeLateral bool) (*node, relation) {
 		}
 		return sql("? ?", sql("(?)", query).or("plain"), r.name), r
 	}
-	return sql("? ?", sql(g.anyTable().name).or("plain"), r.name), r
+	t := g.anyTable()
+	r.stored = t.view == ""
+	return sql("? ?", sql(t.name).or("plain"), r.name), r
+}
+
+// generatedRows returns an item of FROM that is based on generate_series or VALUES.
+func (g *generator) generatedRows(s scope, r relation, lateral bool) *node {
+	rows := sql("generate_series(1, least(?, 6)) v (id), LATERAL (SELECT id % 3) w (a)", g.integer(s))
+	if g.chance(50) {
+		rows = sql("(VALUES (1, ?), (2, ?), (3, NULL)) v (id, a)", g.integer(s), g.integer(s))
+	}
+	item := sql("(SELECT id, 1 + id % 2 AS tenant, a, a AS b, current_user::text AS s, now() AS at FROM ?)", rows)
+	if lateral {
+		item = sql("LATERAL ?", item)
+	}
+	return sql("? ?", item.or("plain"), r.name)
 }
 
 // derivedTable returns a query with the columns of a table, and reports whether its ids are unique.

@@ -27,6 +27,7 @@ type relation struct {
 	name    string
 	unique  bool // no two rows have the same id, and no id is NULL
 	grouped bool // only the column tenant may be used
+	stored  bool // a table, as opposed to a view or a query
 	large   bool
 }
 
@@ -58,6 +59,12 @@ func (s scope) and(relations ...relation) scope {
 	return s
 }
 
+// andWith returns the scope with another WITH query.
+func (s scope) andWith(r relation) scope {
+	s.with = append(slices.Clip(s.with), r)
+	return s
+}
+
 func (s scope) operand() scope {
 	s.operators++
 	return s
@@ -68,7 +75,7 @@ func (s *Schema) Statement(number int) *Statement {
 	g := &generator{random: random{rand.New(rand.NewPCG(s.seed, uint64(number)+1))}}
 	g.subqueries = 1 + g.IntN(6)
 	g.appetite = pick(g.random, 15, 30, 50)
-	g.mayBeLarge = g.chance(4)
+	g.mayBeLarge = g.chance(6)
 
 	with, top := g.withClause()
 	st := &Statement{returnsRows: true}
@@ -100,6 +107,7 @@ func (g *generator) chooseCarrier(st *Statement, isQuery bool) {
 		st.Transaction = RolledBack
 	}
 	st.isolation = pick(g.random, "", "", "", " ISOLATION LEVEL REPEATABLE READ", " ISOLATION LEVEL SERIALIZABLE")
+	st.securityDefiner = g.chance(15)
 	st.executions = []execution{g.execution()}
 	if st.Carrier.keepsPlan() {
 		st.executions = append(st.executions, g.execution())

@@ -12,6 +12,7 @@ const (
 	foreignKeyViolation   = "23503"
 	uniqueViolation       = "23505"
 	insufficientPrivilege = "42501"
+	undefinedObject       = "42704"
 	checkOptionViolation  = "44000"
 	conflictNotInView     = "55000"
 	raiseException        = "P0001"

@@ -3,35 +3,6 @@ package compose
 // resultColumns are the columns of every statement that returns rows, so that one function signature fits all.
 const resultColumns = "c1 int, c2 int, c3 text"
 
-// withClause returns the statement's WITH clause, which may be absent, and the scope of the rest of the statement.
-func (g *generator) withClause() (*node, scope) {
-	var s scope
-	var queries []*node
-	for percent := 40; len(queries) < 3 && g.chance(percent); percent = 30 {
-		r := relation{name: g.alias("w"), unique: true}
-		var query *node
-		materialized := ""
-		if g.chance(40) {
-			query = g.writeInWith(s)
-		} else {
-			query, r.unique = g.derivedTable(s)
-			query = query.or("TABLE plain")
-			materialized = pick(g.random, "", "", "", "MATERIALIZED ", "NOT MATERIALIZED ")
-		}
-		queries = append(queries, sql("? AS ?(?)", r.name, optional(materialized), query))
-		s.with = append(s.with, r)
-		g.subqueries++ // for a reader of the query
-	}
-	if len(queries) == 0 {
-		return nothing(), s
-	}
-	all := queries[0]
-	for _, query := range queries[1:] {
-		all = sql("?, ?", all, query).orChild(0, 1)
-	}
-	return optional("WITH ? ", all), s
-}
-
 // query returns the outermost SELECT.
 func (g *generator) query(s scope) *node {
 	if g.chance(5) {
@@ -66,7 +37,7 @@ func (g *generator) query(s scope) *node {
 
 func (g *generator) lockingQuery(s scope) *node {
 	t := g.anyTable()
-	for t.key == "" {
+	for t.key == "" || t.instead {
 		t = g.anyTable()
 	}
 	r := relation{name: g.alias("t"), unique: true}
@@ -83,6 +54,8 @@ func (g *generator) filter(s scope) *node {
 	switch {
 	case g.chance(12):
 		return nothing()
+	case s.local[0].stored && g.chance(5):
+		return where(g.guardedDivision(s.local[0]), g.condition(s))
 	case g.chance(20):
 		return where(sql("?.? = ?", s.local[0].name, pick(g.random, "id", "tenant", "tenant"), g.integer(scope{with: s.with})), g.condition(s))
 	}

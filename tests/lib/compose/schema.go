@@ -20,13 +20,14 @@ const (
 )
 
 // Schema is a set of tables, views and functions with their rows. The seed chooses the rows, the indexes, the row
-// security policies, and the tables that have statistics.
+// security policies, some placements, and the tables that have statistics.
 type Schema struct {
 	seed     uint64
 	name     string
 	rows     map[string][]row // by table
 	indexes  []string
 	policies []string
+	variants []string // changes of placements
 	analyzed []string
 }
 
@@ -47,6 +48,9 @@ func NewSchema(seed uint64) *Schema {
 		if t.secured {
 			s.policies = append(s.policies, fmt.Sprintf("ALTER TABLE %s ENABLE ROW LEVEL SECURITY", t.name),
 				fmt.Sprintf("CREATE POLICY visible ON %s USING (%s)", t.name, pick(r, policies[t.name]...)))
+		}
+		if t.variant != "" && r.chance(50) {
+			s.variants = append(s.variants, fmt.Sprintf("ALTER TABLE %s SET (%s)", t.name, t.variant))
 		}
 		if t.large || r.chance(50) {
 			s.analyzed = append(s.analyzed, t.name)
@@ -82,6 +86,9 @@ func (s *Schema) Script(dialect Dialect) []string {
 		add("CREATE TABLE %s (%s, PRIMARY KEY (%s))%s%s", t.name, strings.Replace(columns, "tenant int", "tenant int NOT NULL", 1), key, t.clauses, options)
 	}
 	script = append(script, definitions...)
+	if dialect == SSMR {
+		script = append(script, s.variants...)
+	}
 	script = append(script, s.indexes...)
 	script = append(script, s.policies...)
 	for _, t := range tables {

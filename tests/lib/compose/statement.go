@@ -49,6 +49,8 @@ type Statement struct {
 	errors      []string // the SQLSTATEs that rows may cause
 	isolation   string   // the clause of BEGIN
 	executions  []execution
+
+	securityDefiner bool // applies to a carrying function
 }
 
 // execution has the values that differ between the executions of a statement.
@@ -95,12 +97,15 @@ func (st *Statement) definition() string {
 	default:
 		body = "DECLARE n int; BEGIN " + st.SQL() + "; GET DIAGNOSTICS n = ROW_COUNT; RETURN n; END"
 	}
-	volatility := "STABLE"
+	attributes := "STABLE"
 	if st.writes || strings.Contains(body, " FOR UPDATE") || strings.Contains(body, " FOR SHARE") {
-		volatility = "VOLATILE"
+		attributes = "VOLATILE"
+	}
+	if st.securityDefiner {
+		attributes += " SECURITY DEFINER"
 	}
 	name, result := st.function()
-	return fmt.Sprintf("CREATE OR REPLACE FUNCTION %s(int, text) RETURNS %s %s LANGUAGE %s AS $$ %s $$", name, result, volatility, language, body)
+	return fmt.Sprintf("CREATE OR REPLACE FUNCTION %s(int, text) RETURNS %s %s LANGUAGE %s AS $$ %s $$", name, result, attributes, language, body)
 }
 
 // opening returns the statements that precede an execution.

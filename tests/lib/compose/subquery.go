@@ -40,6 +40,11 @@ func where(conditions ...*node) *node {
 
 // scalarSubquery returns a subquery with at most one row, whose value has the type of the results of value.
 func (g *generator) scalarSubquery(s scope, value func(scope) *node, isInteger bool) *node {
+	if g.chance(6) && s.depth+1 < maxDepth {
+		with, inner := g.nestedWith(s)
+		g.subqueries++ // for a second reader of the query
+		return sql("(?SELECT ?)", with, g.scalarSubquery(inner, value, isInteger))
+	}
 	switch g.IntN(10) {
 	case 0:
 		return sql("(SELECT ?)", value(s.nested(true))).orChild(0)

@@ -23,10 +23,12 @@ type table struct {
 	key       string // the columns of the primary key; empty if the relation cannot be written
 	clauses   string // follow the list of columns
 	placement string // ssmr's table options; empty for the default placement
+	variant   string // the options that half of the schemas set afterwards
 	base      string // the table that a write of this view changes
 	view      string // the query of a view
 	rejects   string // the SQLSTATE with which a constraint or a row security policy may reject a written row
 	secured   bool   // has row security
+	instead   bool   // an INSTEAD OF trigger writes the view
 	large     bool
 }
 
@@ -43,16 +45,17 @@ var tables = []table{
 	{name: "parted", key: "tenant, id", clauses: " PARTITION BY LIST (tenant)", placement: byTenant},
 	{name: "audited", key: "id", placement: byHash},
 	{name: "parent", key: "id", placement: byTenant},
-	{name: "child", key: "id", placement: byHash, rejects: foreignKeyViolation},
+	{name: "child", key: "id", placement: byHash, variant: "'placement.follow' = 'child_a_fkey'", rejects: foreignKeyViolation},
 	{name: "member", key: "tenant, id", placement: byTenant},
 	{name: "owned", key: "tenant, id", placement: byTenant, secured: true, rejects: insufficientPrivilege},
-	{name: "listed", key: "id", secured: true, rejects: insufficientPrivilege},
+	{name: "listed", key: "id", variant: "placement = 'replicated'", secured: true, rejects: insufficientPrivilege},
 	{name: "shared", key: "tenant, id", placement: byTenant, secured: true, rejects: insufficientPrivilege},
 	{name: "large", placement: byHash, large: true},
 
 	{name: "recent", key: "id", base: "hashed", view: "AS SELECT * FROM hashed WHERE at > now() OR b > 2"},
 	{name: "checked", key: "tenant, id", base: "placed", rejects: checkOptionViolation,
 		view: "AS SELECT * FROM placed WHERE tenant IN (SELECT tenant FROM member WHERE s = current_user) WITH CHECK OPTION"},
+	{name: "diverted", key: "id", base: "audited", instead: true, view: "AS SELECT * FROM audited WHERE s IS DISTINCT FROM current_user"},
 	{name: "invoked", view: "WITH (security_invoker) AS SELECT * FROM listed WHERE a <> (SELECT min(a) FROM plain)"},
 	{name: "barrier", view: "WITH (security_barrier) AS SELECT * FROM parted WHERE tenant = current_setting('app.tenant')::int"},
 	{name: "joined", view: "AS SELECT c.id, p.tenant, c.a, p.b, c.s, p.at FROM child c JOIN parent p ON p.id = c.a"},
@@ -92,12 +95,14 @@ var definitions = []string{
 	"CREATE TABLE parted_1 PARTITION OF parted FOR VALUES IN (1)",
 	"CREATE TABLE parted_2 PARTITION OF parted FOR VALUES IN (2, 3)",
 	"CREATE TABLE parted_rest PARTITION OF parted DEFAULT",
+	"ALTER TABLE child ALTER a SET NOT NULL",
 	"ALTER TABLE child ADD FOREIGN KEY (a) REFERENCES parent ON DELETE CASCADE ON UPDATE CASCADE",
 
 	"CREATE FUNCTION session_tenant() RETURNS int STABLE LANGUAGE sql AS $$ SELECT current_setting('app.tenant')::int $$",
 	"CREATE FUNCTION lookup(int) RETURNS int STABLE LANGUAGE sql AS $$ SELECT a FROM plain WHERE id = $1 $$",
 	`CREATE FUNCTION visible(int) RETURNS int STABLE LANGUAGE plpgsql AS $$
 		BEGIN RETURN (SELECT count(*) FROM listed WHERE tenant = $1); END $$`,
+	"CREATE FUNCTION journal_size() RETURNS int STABLE LANGUAGE sql AS $$ SELECT count(*)::int FROM journal $$",
 	"CREATE FUNCTION of_tenant(int) RETURNS SETOF placed STABLE LANGUAGE sql AS $$ SELECT * FROM placed WHERE tenant = $1 $$",
 	"CREATE FUNCTION same(int) RETURNS int VOLATILE LANGUAGE plpgsql AS $$ BEGIN RETURN $1; END $$",
 	"CREATE FUNCTION note(int) RETURNS int LANGUAGE sql AS $$ INSERT INTO journal (a, s) VALUES ($1, 'note') RETURNING a $$",
@@ -111,6 +116,11 @@ var definitions = []string{
 		BEGIN INSERT INTO journal (id, a, b, s) VALUES (coalesce(NEW.id, OLD.id), NEW.a, OLD.a, TG_OP); RETURN NULL; END $$`,
 	`CREATE FUNCTION audit_statement() RETURNS trigger LANGUAGE plpgsql AS $$
 		BEGIN INSERT INTO journal (a, b, s) SELECT count(*), sum(b), 'statement' FROM changed; RETURN NULL; END $$`,
+	`CREATE FUNCTION divert() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+		IF TG_OP <> 'INSERT' THEN DELETE FROM audited WHERE id = OLD.id; END IF;
+		IF TG_OP = 'DELETE' THEN RETURN OLD; END IF;
+		INSERT INTO audited VALUES (NEW.*); RETURN NEW; END $$`,
+	"CREATE TRIGGER divert INSTEAD OF INSERT OR UPDATE OR DELETE ON diverted FOR EACH ROW EXECUTE FUNCTION divert()",
 	"CREATE TRIGGER fill BEFORE INSERT OR UPDATE ON audited FOR EACH ROW EXECUTE FUNCTION fill()",
 	"CREATE TRIGGER audit AFTER INSERT OR UPDATE OR DELETE ON audited FOR EACH ROW EXECUTE FUNCTION audit_row()",
 	"CREATE TRIGGER summary AFTER UPDATE ON audited REFERENCING NEW TABLE AS changed EXECUTE FUNCTION audit_statement()",

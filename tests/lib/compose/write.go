@@ -21,7 +21,7 @@ func (g *generator) target(allowViews bool) target {
 		g.written = append(g.written, t.family())
 		g.used = append(g.used, t)
 		g.mayRaise(t.rejects)
-		return target{t, relation{name: g.alias("t"), unique: true}}
+		return target{t, relation{name: g.alias("t"), unique: true, stored: t.view == ""}}
 	}
 }
 
@@ -64,7 +64,7 @@ func (g *generator) uniqueItem(s scope) (*node, relation) {
 }
 
 func (g *generator) insert(s scope, t target) (*node, scope) {
-	upsert := g.chance(50)
+	upsert := !t.instead && g.chance(50)
 	offset := freshIDs
 	if upsert || g.chance(8) {
 		offset = g.IntN(8)
@@ -114,8 +114,8 @@ func (g *generator) tenant(s scope) *node {
 
 // valueOfA returns a value for the column a. In the table child, it usually satisfies the foreign key.
 func (g *generator) valueOfA(s scope, t target) *node {
-	if t.name == "child" && g.chance(85) {
-		return sql("abs(?) % ? + 1", g.integer(s), parentRows).or("1")
+	if t.name == "child" {
+		return sql("coalesce(abs(?) % ?, 0) + 1", g.integer(s), pick(g.random, parentRows, parentRows, parentRows+1)).or("1")
 	}
 	return g.integer(s)
 }
