@@ -79,6 +79,9 @@ var policies = map[string][]string{
 		"tenant = current_setting('app.tenant')::int",
 		"tenant = (SELECT current_setting('app.tenant')::int) OR s = current_user",
 		"tenant = session_tenant()",
+		`CASE WHEN current_setting('app.user') = 'lee' THEN tenant = current_setting('app.tenant')::int
+			WHEN current_setting('app.user') = 'kim' THEN pg_has_role(current_user, s, 'member')
+			ELSE a = current_setting('app.user')::int END`,
 	},
 	"listed": {
 		"a IN (SELECT a FROM member WHERE s = current_user)",
@@ -87,6 +90,13 @@ var policies = map[string][]string{
 	},
 	"shared": {
 		"EXISTS (SELECT FROM member m WHERE m.tenant = shared.tenant AND m.s = current_user)",
+		"EXISTS (SELECT FROM member m WHERE m.tenant = shared.tenant AND m.a >= shared.a AND m.s = current_user)",
+		"current_user::text IN (SELECT s FROM member m WHERE m.tenant = shared.tenant)",
+		"(SELECT p.at < now() FROM parent p WHERE p.id = shared.a) OR s = current_user",
+		`EXISTS (SELECT FROM listed l JOIN member m ON m.a = l.a
+			WHERE l.tenant = shared.tenant AND (m.s = current_user OR shared.s = current_user))`,
+		`EXISTS (SELECT FROM placed p WHERE p.tenant = shared.tenant
+			AND EXISTS (SELECT FROM member m WHERE m.a = p.a AND m.id <> shared.id AND m.s = current_user))`,
 	},
 }
 
