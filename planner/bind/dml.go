@@ -31,8 +31,7 @@ type dmlBinder struct {
 	builder    *planBuilder
 	optimizer  *optimize.Planner
 
-	mergeActions []ast.Statement // the statements that the WHEN clauses of a MERGE were rewritten to
-	cascades     []plan.Cascade  // see noteWrite
+	cascades []plan.Cascade // see noteWrite
 }
 
 // selectStatement binds a top-level SELECT or VALUES statement.

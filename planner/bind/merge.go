@@ -60,13 +60,17 @@ func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 	if err := m.addQueries(); err != nil {
 		return nil, err
 	}
-	b.ctes.isMerge, b.mergeActions = true, m.actions
+	b.ctes.isMerge, b.ctes.mergeTarget = true, &mergeTarget{statement: s, actions: m.actions}
 	if join, ok := s.Source.(*ast.Join); ok && join.Alias == "" {
 		b.ctes.mergeJoin = &mergeSourceJoin{join: join}
 	}
 	p, err := b.selectStatement(m.result())
 	if err != nil {
 		return nil, err
+	}
+	if b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) && b.ctes.mergeTarget.matchesUnreadRows() {
+		return nil, pgerror.NotSupported("MERGE that reads no column of a target with row-level security").
+			WithHint("Compare a column of the target in the ON clause.").At(s.Table.Position())
 	}
 	p.Tag, p.Columns = "MERGE", nil
 	return p, nil

@@ -35,6 +35,7 @@ type scopeRelation struct {
 	originalName string // the table's own name, if an alias hides it
 	columns      []scopeColumn
 	read         bool             // the statement reads at least one of its columns
+	readInText   bool             // the statement's text reads one, and not just a rewrite of it
 	readsCTID    bool             // the statement reads its ctid
 	scalar       bool             // a single-column function result; the relation name denotes that column
 	rows         logical.Relation // the row source; nil for a join
@@ -289,6 +290,7 @@ func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
 	}
 	if c.relation != nil {
 		c.relation.read = true
+		c.relation.readInText = c.relation.readInText || at != nil && at.Position() > 0
 		c.relation.readsCTID = c.relation.readsCTID || c.computedFrom != nil && c.name == "ctid"
 	}
 	b.system.noteReference(&c)

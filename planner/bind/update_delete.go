@@ -28,7 +28,7 @@ func (b *dmlBinder) update(s *ast.Update) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.isMergeAction = slices.Contains(b.mergeActions, ast.Statement(s))
+	m.isMergeAction = b.ctes.mergeTarget.noteAction(s, m.target.relation)
 	if err := m.bind(s.Where, s.Returning); err != nil { // before SET, so that WHERE determines the types of shared parameters
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (b *dmlBinder) delete(s *ast.Delete) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.isMergeAction = slices.Contains(b.mergeActions, ast.Statement(s))
+	m.isMergeAction = b.ctes.mergeTarget.noteAction(s, m.target.relation)
 	if s.Refresh {
 		b.names.requireLock(m.target.table, lockmode.Exclusive)
 	} else {

@@ -33,6 +33,7 @@ type cteBinder struct {
 	// that construct for the error message, for example "an outer join". At other times it is empty.
 	recursionBarredBy string
 	isMerge           bool             // the WITH clause is the rewritten form of a MERGE
+	mergeTarget       *mergeTarget     // nil unless isMerge is set
 	mergeJoin         *mergeSourceJoin // the MERGE source, if it is a join without an alias
 }
 

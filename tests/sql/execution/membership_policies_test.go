@@ -145,6 +145,17 @@ func testErrorOfValueRevealsNoRow(t *testing.T) {
 	}
 }
 
+// TestMergeOfUnreadRows checks that a MERGE is rejected if PostgreSQL would let it match the rows that SELECT policies hide.
+func TestMergeOfUnreadRows(t *testing.T) { testcluster.Run(t, testMergeOfUnreadRows) }
+
+func testMergeOfUnreadRows(t *testing.T) {
+	const merge = "MERGE INTO note USING (VALUES ('x')) s(body) ON true WHEN MATCHED THEN UPDATE SET body = s.body"
+	s := startNode(t)
+	s.exec(memberTables)
+	s.want(merge, "")
+	s.want("SET ROLE u7; "+merge, "0A000")
+}
+
 // TestMoveUnderMembershipPolicy checks that MOVE GROUP selects placement groups only by their visible rows.
 func TestMoveUnderMembershipPolicy(t *testing.T) { testcluster.Run(t, testMoveUnderMembershipPolicy) }
 
