@@ -3,6 +3,7 @@ package optimize
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/logical"
@@ -29,6 +30,15 @@ type filterableScan struct {
 	onlyColumn logical.ColumnID // the only column that it supplies, or -1 for all
 	relations  relationSet
 	rows       float64
+}
+
+// supplies reports whether the scan reads a column from its table. A relation can also have columns that the coordinator
+// computes; see withComputedColumn.
+func (s filterableScan) supplies(column logical.ColumnID) bool {
+	if s.onlyColumn >= 0 {
+		return column == s.onlyColumn
+	}
+	return column >= s.base && column < s.base+len(s.scan.Table.Columns)+len(catalog.SystemColumns)
 }
 
 // filterableScans returns the scans that supply the needed columns of a subquery in FROM.
@@ -114,7 +124,7 @@ func (j *joinPlanner) bestFilter(keys []joinKey, left, right *subplan) (best *bl
 		}
 		of := j.condition(key.left).relations
 		at := slices.IndexFunc(left.filterable, func(s filterableScan) bool {
-			return of.subsetOf(s.relations) && (s.onlyColumn < 0 || s.onlyColumn == column.Index)
+			return of.subsetOf(s.relations) && s.supplies(column.Index)
 		})
 		if at < 0 {
 			continue
