@@ -158,6 +158,7 @@ func (s *Session) newFunctions() sqlfn.Session {
 		PID:              int32(s.conn.PID),
 		Clock:            func() int64 { return datum.Micros(b.deps.Clock.Now()) },
 		Setting:          s.settings.CurrentSetting,
+		SettingsVersion:  s.settings.Version,
 		SetSetting:       s.settings.SetConfig,
 		Sequence:         s.sequences.Call,
 		SetSequence:      s.sequences.SetVal,

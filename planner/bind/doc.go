@@ -34,7 +34,7 @@
 // # Work done by partitions and by the node
 //
 // A query is bound to a logical.Select. Once the types of all parameters are known, planner/optimize turns it into
-// plan stages, and calls of functions that depend on the session or its clock become hidden parameters. The
+// plan stages, and calls of functions that depend on the session or its clock become lazy parameters. The
 // coordinator checks the NOT NULL and CHECK constraints of inserted rows (plan.Insert.Build). For UPDATE and ON
 // CONFLICT DO UPDATE, the partition checks them against its table descriptor.
 //
@@ -43,7 +43,7 @@
 // A call is resolved among the built-in functions and the routines of the search path together (routine_match.go). It
 // becomes an expr.RoutineCall, unless the function is an SQL expression that can be inlined (routine_inline.go).
 // Partitions never evaluate a RoutineCall. If a call is not volatile and has the same arguments for all rows, it becomes
-// a hidden parameter, so it can supply a key. Any other call keeps its expression on the coordinator.
+// a lazy parameter, so it can supply a key. Any other call keeps its expression on the coordinator.
 //
 // The catalog stores calls by OID and never stores an inlined body, so CREATE OR REPLACE FUNCTION does not have to change
 // any table. The price is that the coordinator computes every new row of a table whose constraints or generated columns

@@ -23,11 +23,10 @@ type planBuilder struct {
 	optimizer      optimize.Planner
 	folder         expr.ConstantFolder
 	pendingQueries []pendingQuery
-	writePrograms  []*plan.PushdownExpr // the elements of optimizer.Programs that do not belong to a scan
-	// clientParams is the number of parameters that the client supplies. Hidden parameters are numbered after them.
-	clientParams     int
-	hiddenParams     []plan.HiddenParam
-	hiddenParamIndex expr.PositionMap
+	// lazyParams and firstLazyParam become the fields of plan.Plan.
+	lazyParams     []expr.Expr
+	firstLazyParam int
+	lazyParamIndex expr.PositionMap
 }
 
 // pendingQuery is a bound query that awaits optimization, with the location at which to store its plan stage.
@@ -43,13 +42,11 @@ func (b *planBuilder) deferPlanning(stage *plan.Stage, q *logical.Select) {
 
 // registerPushdown queues the pushed-down expression of a write or a move to be encoded after the statement is planned.
 func (b *planBuilder) registerPushdown(p *plan.PushdownExpr) {
-	b.writePrograms = append(b.writePrograms, p)
 	b.optimizer.Programs = append(b.optimizer.Programs, p)
 }
 
 // build completes the stages and expressions of p. clientParams is the number of the client's parameters.
 func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
-	b.clientParams = clientParams
 	for _, q := range b.pendingQueries {
 		var err error
 		if *q.stage, err = b.optimizer.Query(q.query); err != nil {
@@ -74,23 +71,22 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		return err
 	}
 	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
-	// Iterate backward, because the hidden parameters of a subquery must be computed before those of its outer
-	// query, and the list has the outer query's pushed-down expressions first.
-	for _, prog := range slices.Backward(b.optimizer.Programs) {
+	p.OuterParams = b.optimizer.NumberOuterParams(queried, clientParams)
+	b.firstLazyParam = clientParams + len(p.OuterParams)
+	for _, prog := range b.optimizer.Programs {
 		if err := b.preparePushdown(prog); err != nil {
 			return err
 		}
-	}
-	b.hiddenParams = append(b.hiddenParams, b.optimizer.NumberOuterParams(queried, b.clientParams+len(b.hiddenParams))...)
-	for _, prog := range b.optimizer.Programs {
 		if err := b.encodePushdown(prog); err != nil {
 			return err
 		}
 	}
-	p.Hidden, p.ExpansionBytes = b.hiddenParams, b.budget.extraBytes/2 // about half is garbage once planning ends
+	p.LazyParams, p.FirstLazyParam = b.lazyParams, b.firstLazyParam
+	p.ExpansionBytes = b.budget.extraBytes / 2 // about half is garbage once planning ends
 	if e, ok := p.Root.(*plan.Explain); ok {
-		e.Plan.Hidden, e.Plan.Estimates = p.Hidden, b.optimizer.Estimates
-		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // hidden parameters may refer to them
+		e.Plan.OuterParams, e.Plan.LazyParams, e.Plan.FirstLazyParam = p.OuterParams, p.LazyParams, p.FirstLazyParam
+		e.Plan.Estimates = b.optimizer.Estimates
+		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // the executor takes them from the outer plan
 	}
 	return nil
 }
@@ -101,7 +97,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 const maxPushdownSize = 2 << 20
 
 // preparePushdown makes p executable by partitions. It folds constants and replaces session-dependent
-// subexpressions with hidden parameters.
+// subexpressions with lazy parameters.
 func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	fold := func(e expr.Expr) (expr.Expr, error) {
 		if expr.Size(e) > maxPushdownSize {
@@ -115,9 +111,11 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	if err := b.eachExpr(&p.PushdownExpr, fold); err != nil {
 		return err
 	}
-	if err := b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) { return b.extractHiddenParams(p, e) }); err != nil {
+	if err := b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) { return b.extractLazyParams(p, e) }); err != nil {
 		return err
 	}
+	slices.Sort(p.LazyParams)
+	p.LazyParams = slices.Compact(p.LazyParams)
 	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
 		p.UsesParams = p.UsesParams || expr.HasParams(e)
 		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
@@ -137,27 +135,18 @@ func (b *planBuilder) encodePushdown(p *plan.PushdownExpr) error {
 	return b.budget.Interrupted()
 }
 
-// hiddenParam returns the position of the hidden parameter that stands for a part of p.
-func (b *planBuilder) hiddenParam(p *plan.PushdownExpr, part expr.Expr) int {
-	mayChange := b.optimizer.ReadsChangingSetting(part) || b.optimizer.ChangesSettings && expr.HasSubquery(part)
-	deferred := mayChange && !slices.Contains(b.writePrograms, p)
-	if i, known := b.hiddenParamIndex.Find(part); known && !deferred {
-		return i
-	}
-	i := len(b.hiddenParams)
-	b.hiddenParams = append(b.hiddenParams, plan.HiddenParam{Expr: part, Type: part.Type(), Deferred: deferred})
-	if deferred {
-		p.Deferred = append(p.Deferred, i)
-	} else {
-		b.hiddenParamIndex.Add(part, i)
-	}
-	return i
-}
-
-// extractHiddenParams replaces the session-dependent parts of e, an expression of p, with hidden parameters.
-func (b *planBuilder) extractHiddenParams(p *plan.PushdownExpr, e expr.Expr) (expr.Expr, error) {
+// extractLazyParams replaces the session-dependent parts of e, an expression of p, with lazy parameters. Equal parts of
+// the statement share one parameter.
+func (b *planBuilder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr.Expr, error) {
 	e, err := expr.ParameterizeSession(b.ctx, e, func(part expr.Expr) (expr.Expr, error) {
-		return expr.NewParam(b.clientParams+b.hiddenParam(p, part), part.Type()), b.budget.Interrupted()
+		i, known := b.lazyParamIndex.Find(part)
+		if !known {
+			i = len(b.lazyParams)
+			b.lazyParams = append(b.lazyParams, part)
+			b.lazyParamIndex.Add(part, i)
+		}
+		p.LazyParams = append(p.LazyParams, i)
+		return expr.NewParam(b.firstLazyParam+i, part.Type()), b.budget.Interrupted()
 	})
 	if err == nil && expr.HasSubquery(e) {
 		err = pgerror.NotSupported("a subquery that depends on the row, in a statement that changes data")

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// A pushed-down expression gets the results of session functions as parameters, which are computed once before the statement.
+// A pushed-down expression gets the results of session functions as parameters, which are computed before it is sent.
 // This file marks the calls for which a client could tell the difference, so that they are evaluated for each row.
 
 var (
@@ -44,7 +44,8 @@ func (b *ExprBinder) markOutput(x *expr.Expr) (err error) {
 }
 
 // markCondition marks the calls in a WHERE clause. waits is true if the statement may wait for the locks of its rows.
-// current_setting is not marked, so that it remains usable as a key. See plan.HiddenParam.Deferred.
+// current_setting is not marked, so that it remains usable as a key. It is computed again for a scan that starts after a
+// setting has changed.
 func (b *ExprBinder) markCondition(x *expr.Expr, waits bool) (err error) {
 	var functions []string
 	if b.changesSequences {

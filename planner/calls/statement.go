@@ -80,7 +80,7 @@ func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars
 // execution. It returns nil otherwise.
 func simpleExpression(p *plan.Plan) expr.Expr {
 	q, ok := p.Root.(*plan.Query)
-	if !ok || p.Routines.Any() || len(p.Tables)+len(p.Subqueries)+len(p.Shared)+len(p.Hidden)+len(p.RequiredPrivileges) > 0 {
+	if !ok || p.Routines.Any() || len(p.Tables)+len(p.Subqueries)+len(p.Shared)+len(p.OuterParams)+len(p.LazyParams)+len(p.RequiredPrivileges) > 0 {
 		return nil
 	}
 	switch stage := q.Stage.(type) {

@@ -35,13 +35,13 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 func (f *fixture) join(left, right string, arrays []int) *plan.Plan {
 	f.t.Helper()
 	var params []datum.Type
-	var hidden []plan.HiddenParam
+	var outer []datum.Type
 	if arrays != nil {
-		params, hidden = []datum.Type{datum.Int4Array}, []plan.HiddenParam{{Type: datum.Int4Array}}
+		params, outer = []datum.Type{datum.Int4Array}, []datum.Type{datum.Int4Array}
 	}
 	l, r := f.plan(left), f.plan(right, params...)
 	key := []expr.Expr{expr.NewColumn(0, datum.Int4, "id")}
-	return &plan.Plan{Tag: "SELECT", Hidden: hidden, Tables: append(l.Tables, r.Tables...), ReadOnly: true, Root: &plan.Query{
+	return &plan.Plan{Tag: "SELECT", OuterParams: outer, FirstLazyParam: len(outer), Tables: append(l.Tables, r.Tables...), ReadOnly: true, Root: &plan.Query{
 		Stage: &plan.Join{Kind: plan.InnerJoin, Left: l.Root.(*plan.Query).Stage, Right: r.Root.(*plan.Query).Stage,
 			LeftKeys: key, RightKeys: key, LookupParams: arrays}}}
 }

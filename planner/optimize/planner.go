@@ -79,7 +79,7 @@ type Planner struct {
 }
 
 // outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once
-// all other parameters are known.
+// the client's parameters are known.
 const outerParamBase = 1 << 24
 
 // NewColumnIDs allocates count consecutive column ids and returns the first.
@@ -139,15 +139,14 @@ func (p *Planner) Finish(out *plan.Plan) error {
 	return nil
 }
 
-// NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns those
-// parameters. The indexes start at the value of the others argument, which is the number of the statement's other
-// parameters.
-func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenParam {
-	var hidden []plan.HiddenParam
+// NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns their
+// types. The indexes follow those of the client's parameters.
+func (p *Planner) NumberOuterParams(out *plan.Plan, clientParams int) []datum.Type {
+	var types []datum.Type
 	number := func(x *expr.Param) int {
 		if x.Index >= outerParamBase {
-			x.Index = others + len(hidden)
-			hidden = append(hidden, plan.HiddenParam{Type: x.Typ})
+			x.Index = clientParams + len(types)
+			types = append(types, x.Typ)
 		}
 		return x.Index
 	}
@@ -174,7 +173,7 @@ func (p *Planner) NumberOuterParams(out *plan.Plan, others int) []plan.HiddenPar
 	for _, x := range p.operatorParams {
 		number(x)
 	}
-	return hidden
+	return types
 }
 
 // maxSteps limits the planning work for one statement. The work for inlined WITH queries can double with each query

@@ -7,9 +7,9 @@
 //
 // To execute a plan:
 //
-//  1. Take the client's parameters, whose types are in Plan.Params. Evaluate Plan.Hidden on the coordinator and
-//     append the values. The result is expr.Env.Params. It is also sent with each command whose
-//     PushdownExpr.UsesParams is set.
+//  1. Take the client's parameters, whose types are in Plan.Params, and make room for Plan.OuterParams. The result is
+//     expr.Env.Params. A command whose PushdownExpr.UsesParams is set carries them, followed by the values of its
+//     PushdownExpr.LazyParams.
 //  2. Switch on the type of Plan.Root. A *Query is a tree of stages through which rows flow from the leaves to the
 //     root. *Insert, *Modify and *Move change objects. *Explain wraps another plan. DDL roots are requests for the
 //     oracle. A *Utility is handled by the session.

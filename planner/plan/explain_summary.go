@@ -92,13 +92,11 @@ func (p *Plan) describeTypes(add func(name string, value any)) {
 		}
 		add("Parameters", parts)
 	}
-	for i, h := range p.Hidden {
-		name := fmt.Sprintf("$%d", len(p.Params)+i+1)
-		if h.Expr == nil {
-			add(name, "set for each outer row, "+h.Type.String())
-		} else {
-			add(name, expr.Excerpt(h.Expr))
-		}
+	for i, t := range p.OuterParams {
+		add(fmt.Sprintf("$%d", len(p.Params)+i+1), "set for each outer row, "+t.String())
+	}
+	for i, x := range p.LazyParams {
+		add(fmt.Sprintf("$%d", p.FirstLazyParam+i+1), expr.Excerpt(x))
 	}
 	if p.Columns != nil {
 		parts := make([]string, len(p.Columns))

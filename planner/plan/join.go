@@ -39,7 +39,7 @@ type Join struct {
 	// Cond refers to the left row followed by the right row. A nil Cond is always true.
 	Cond expr.Expr
 	// LookupParams, if not nil, makes this a lookup join. Right runs once for each batch of a few hundred left rows
-	// and receives their keys. Parameter LookupParams[i], an element of Plan.Hidden without an expression, is set
+	// and receives their keys. Parameter LookupParams[i], an element of Plan.OuterParams, is set
 	// to an array of the values of LeftKeys[i]. Rows with a NULL key are omitted. KeyCondition.Paired uses such
 	// arrays to find objects. A lookup join is never a full join.
 	LookupParams []int
@@ -95,8 +95,8 @@ type JoinBloomFilter struct {
 	Param *expr.Param
 }
 
-// ParamBinding sets a parameter to a value from the current outer row. The parameter is an element of Plan.Hidden
-// without an expression.
+// ParamBinding sets a parameter to a value from the current outer row. The parameter is an element of
+// Plan.OuterParams.
 type ParamBinding struct {
 	Param int       // the parameter's index
 	Value expr.Expr // refers to the outer row

@@ -32,9 +32,14 @@ type Plan struct {
 	// ParamInputTypes are the types used to parse parameter values. They equal Params, except that a parameter of a
 	// domain type has the domain's base type, including its type modifier.
 	ParamInputTypes []datum.Type
-	// Hidden are parameters that follow the client's. The coordinator evaluates
-	// them once for each execution.
-	Hidden []HiddenParam
+	// OuterParams are the types of the parameters that follow the client's. An operator sets them to values of an outer row
+	// before it opens the stages that read them. See ParamBinding and Subquery.
+	OuterParams []datum.Type
+	// LazyParams are the expressions of the last parameters, which start at index FirstLazyParam. Each stands for a part of a
+	// pushed-down expression that partitions cannot evaluate, such as now() or an uncorrelated subquery. It uses neither columns
+	// nor outer parameters. The coordinator computes it when it is first needed.
+	LazyParams     []expr.Expr
+	FirstLazyParam int
 	// Subqueries holds the plans of the expr.Subquery expressions, indexed by number.
 	Subqueries []Subquery
 	// Shared holds the queries that SharedScan stages read, indexed by number. A query is shared if several stages
@@ -131,17 +136,6 @@ type NormalizedStatement struct {
 	ID   int64
 }
 
-// HiddenParam is a parameter that the coordinator computes before execution. It stands for an expression that
-// partitions must not evaluate, such as now() or current_user, or for a subquery whose value they need. A
-// HiddenParam without an expression is NULL until an outer row sets it (see ParamBinding and Subquery).
-type HiddenParam struct {
-	Expr expr.Expr // uses no columns, and earlier parameters only within a subquery
-	Type datum.Type
-	// Deferred means that Expr may read a setting that the statement changes. It is then computed each time that its scan starts,
-	// like the key of an index scan in PostgreSQL.
-	Deferred bool
-}
-
 // Root is the top-level operation of a plan. transaction_mode.go lists the implementations.
 type Root interface {
 	TransactionMode() TransactionMode
@@ -215,8 +209,8 @@ type PushdownExpr struct {
 	Encoded []byte
 	// UsesParams means that the expressions refer to parameters. Otherwise commands need not carry them.
 	UsesParams bool
-	// Deferred lists the elements of Plan.Hidden that a scan must compute before it sends the expressions.
-	Deferred []int
+	// LazyParams lists the elements of Plan.LazyParams that the expressions read, in ascending order.
+	LazyParams []int
 	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }

@@ -102,6 +102,23 @@ func (p *Plan) source() (Stage, bool) {
 	return nil, false
 }
 
+// WritePrograms returns the pushed-down expressions of an INSERT, UPDATE or DELETE itself, without those of its scans. The
+// unused elements are nil.
+func WritePrograms(root Root) [2]*PushdownExpr {
+	switch r := root.(type) {
+	case *Insert:
+		if r.Updates != nil {
+			return [2]*PushdownExpr{&r.Program, &r.Updates.Program}
+		}
+		return [2]*PushdownExpr{&r.Program}
+	case *Modify:
+		return [2]*PushdownExpr{&r.Program}
+	case *ModifyRows:
+		return [2]*PushdownExpr{&r.Program}
+	}
+	return [2]*PushdownExpr{}
+}
+
 // HasMultipleReads reports whether a statement may read tables more than once. All of its reads must then see the
 // same snapshot.
 func (p *Plan) HasMultipleReads() bool {

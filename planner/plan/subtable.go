@@ -128,7 +128,7 @@ func (tr *translator) checks(list []command.RowCheck) []command.RowCheck {
 
 // program translates and encodes the projection and the checks of p. It adds the given assignments.
 func (tr *translator) program(p *PushdownExpr, set []command.Assignment) PushdownExpr {
-	out := PushdownExpr{UsesParams: p.UsesParams, Volatile: p.Volatile}
+	out := PushdownExpr{UsesParams: p.UsesParams, LazyParams: p.LazyParams, Volatile: p.Volatile}
 	out.Set, out.Checks = set, tr.checks(p.Checks)
 	for _, x := range p.Project {
 		out.Project = append(out.Project, tr.expr(x))

@@ -29,7 +29,12 @@ type Settings struct {
 	Derived DerivedSettings
 	// postponed holds the reported parameters that running routines have changed, with the values that the client knows.
 	postponed map[string]string
+	version   uint64
 }
+
+// Version returns a number that grows with each SET, RESET and set_config. The SET clauses of a routine do not count, because
+// its caller never sees their values.
+func (ss *Settings) Version() uint64 { return ss.version }
 
 // LoadDefaults sets the initial values that come from the server's configuration and from the login.
 func (ss *Settings) LoadDefaults(defaults map[string]string) error {
@@ -167,6 +172,7 @@ func (ss *Settings) set(name, value string, local bool) error {
 
 // assign stores an already validated value for a parameter.
 func (ss *Settings) assign(known *settings.Setting, key, value string, local bool) {
+	ss.version++
 	ss.saveForUndo(key)
 	ss.Frame.Effects.setConfig(key, ss.Values.Save(key))
 	ss.change(known, key, func() { ss.Values.Set(key, value, local) })
@@ -174,6 +180,7 @@ func (ss *Settings) assign(known *settings.Setting, key, value string, local boo
 
 // unassign removes the values that SET and SET LOCAL have given a parameter.
 func (ss *Settings) unassign(known *settings.Setting, key string) {
+	ss.version++
 	ss.saveForUndo(key)
 	ss.Frame.Effects.setConfig(key, ss.Values.Save(key))
 	ss.change(known, key, func() { ss.Values.Reset(key) })
@@ -280,7 +287,7 @@ func (ss *Settings) ApplyClauses(clauses []string) (restore func(), err error) {
 		return func() {}, nil
 	}
 	var before settings.Undo
-	reserved := ss.Values.Reserved()
+	reserved, version := ss.Values.Reserved(), ss.version
 	for _, clause := range clauses {
 		name, value, _ := strings.Cut(clause, "=")
 		_, key := settings.Find(name)
@@ -290,6 +297,7 @@ func (ss *Settings) ApplyClauses(clauses []string) (restore func(), err error) {
 		}
 	}
 	reserved = ss.Values.Reserved() - reserved
+	ss.version = version
 	return func() {
 		maps.DeleteFunc(before, ss.Values.SetSince)
 		ss.Restore(&before)

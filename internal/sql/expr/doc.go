@@ -21,7 +21,7 @@
 //
 // All replicas must compute the same result, so an expression that is pushed down to a partition must not read
 // session state or a clock. ParameterizeSession replaces the subexpressions that do with parameters. The session
-// evaluates those subexpressions once per statement, with Env.Session set. The remaining expression depends only on
+// evaluates those subexpressions before it sends the rest, with Env.Session set. The remaining expression depends only on
 // the row and on Env.Params, Env.Format (the time zone) and Env.Rand, which are sent with the command. Fold
 // performs constant folding.
 //

@@ -17,6 +17,9 @@ type Env struct {
 	// Params holds the parameters. Values that are computed from them are cached until Params is another slice. To reuse a
 	// slice for other values, call SetParams or LimitWork. Outer parameters may change at any time.
 	Params []datum.Datum
+	// LazyParam, if not nil, computes a parameter whose index is beyond Params. It may use the Env, but must leave Row and Params
+	// as they were.
+	LazyParam func(index int) (datum.Datum, error)
 	// Cache is charged for the memory that the Env retains across rows, such as the lookup sets built from arrays.
 	// That memory is held until LimitWork is called or the Env is discarded. If Cache is nil, the memory is not
 	// accounted for.

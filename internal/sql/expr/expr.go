@@ -138,7 +138,10 @@ func (e *Column) Eval(env *Env) (datum.Datum, error) {
 // Eval returns the parameter's value.
 func (e *Param) Eval(env *Env) (datum.Datum, error) {
 	if uint(e.Index) >= uint(len(env.Params)) {
-		return datum.Datum{}, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Index+1)
+		if env.LazyParam != nil {
+			return env.LazyParam(e.Index)
+		}
+		return datum.Datum{}, NoSuchParam(e.Index)
 	}
 	v := env.Params[e.Index]
 	if k := v.Kind(); k != e.kind && k != datum.KindNull && e.kind != datum.KindNull || k == datum.KindArray && !arrayFits(v, e.Typ) {

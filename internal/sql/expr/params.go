@@ -29,7 +29,7 @@ const MaxParams = 65535
 // Param returns parameter $(index+1) with the type known so far.
 func (p *ParamTypes) Param(index int) (*Param, error) {
 	if index < 0 || index >= MaxParams {
-		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", index+1)
+		return nil, NoSuchParam(index)
 	}
 	p.grow(index)
 	return &Param{Index: index, Typ: p.types[index], types: p, kind: valueKind(p.types[index])}, nil
@@ -111,4 +111,25 @@ func (e *Param) inferType(to datum.Type) (*Param, error) {
 		}
 	}
 	return NewParam(e.Index, to), nil
+}
+
+// NoSuchParam returns the error for parameter $(index+1), if it does not exist.
+func NoSuchParam(index int) error {
+	return pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", index+1)
+}
+
+// placeholders have one value of each of several kinds.
+var placeholders = [...]datum.Datum{
+	datum.NewBool(false), datum.NewInt(0), datum.NewFloat(0), datum.NewText(""), datum.NewByteString(""), datum.NewUUID([16]byte{}),
+	datum.NewDate(0), datum.NewTime(0), datum.NewTimestamp(0), datum.NewTimestampTZ(0), datum.NewCIText(""),
+}
+
+// Placeholder returns a value that a parameter of type t cannot have, and the error of any expression that reads it. It
+// stands for a value that could not be computed. The errors for one type differ for ten consecutive values of variant.
+func Placeholder(t datum.Type, variant int) (datum.Datum, error) {
+	v := placeholders[1+variant%(len(placeholders)-1)]
+	if v.Kind() == t.Kind() {
+		v = placeholders[0]
+	}
+	return v, wrongKind("parameter", v, t)
 }

@@ -85,8 +85,8 @@ func traitsOf(e Expr) traits {
 	case Volatile:
 		t |= hasVolatile
 	}
-	// A call that is the same for all rows is evaluated before the statement, unless it is in a branch that the rows
-	// may never take.
+	// A call that is the same for all rows is evaluated before the scan, unless it is in a branch that the rows may
+	// never take.
 	if callsOrBranches && t&hasRoutine != 0 && t&hasPerRow != 0 {
 		t |= hasSessionByRow
 	}

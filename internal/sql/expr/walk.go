@@ -294,7 +294,7 @@ func foldLogic(stop Interrupter, e Expr) (Expr, error) {
 // its clock, which a partition cannot or should not evaluate. It passes each one to the callback param and
 // substitutes the *Param that the callback returns.
 //
-// The session evaluates those subexpressions once per statement, with Env.Session set, so they must not read
+// The session evaluates those subexpressions before it sends e, with Env.Session set, so they must not read
 // columns. ParameterizeSession fails with 0A000 if a session function reads columns, or if it must be called for
 // each row, like nextval.
 func ParameterizeSession(stop Interrupter, e Expr, param func(part Expr) (Expr, error)) (Expr, error) {

@@ -92,6 +92,7 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	updated := wr.Affected
 	create := &plan.Insert{Table: t, Returning: n.Returning}
 	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
+	create.Program.LazyParams = n.Program.LazyParams
 	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
 	in.n, in.newRows, wr.Rows = create, missing, nil
 	if err := in.write(ctx, in.observedBy(collectInto(&events.inserted, in.triggers.insert), wr, t, command.Create, nil)); err != nil {

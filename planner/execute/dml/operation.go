@@ -67,8 +67,12 @@ type objectPlacer interface {
 
 // prepare initializes a write of the given ids, or of key ranges if the caller sets w.ranges.
 func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Table, kind command.WriteKind, p *plan.PushdownExpr, ids []object.ID) error {
+	evalContext, err := wr.EvalContext(p)
+	if err != nil {
+		return err
+	}
 	w.lockTimeout, w.output.held = wr.Settings.LockTimeout, &wr.Held
-	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: wr.EvalContext(p)}
+	w.cmd = command.Write{Kind: kind, Table: t.ID, Schema: t.Version, PushdownExpr: p.Encoded, Context: evalContext}
 	w.svc, w.tx, w.evaluation.wait = wr.svc, wr.Tx, wr.lockWait
 	w.replaced = 0
 	w.evaluation.direct = wr.Settings.Rules.Enabled(rule.DirectExecution)

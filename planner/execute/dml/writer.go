@@ -52,7 +52,7 @@ func (wr *Writer) step(ctx context.Context, role stmt.CodeRole, purpose stmt.Pur
 	return wr.svc.Open(ctx, spec)
 }
 
-// Execute computes the statement's hidden parameters and calls root with the root of its plan. It then does the work that
+// Execute calls root with the root of the statement's plan. It then does the work that
 // follows the last write: unread data-modifying CTEs, constraints and AFTER triggers.
 func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.Root) error) error {
 	routines, ctes := wr.RunsRoutines(), wr.Plan.HasModifyingCTE()
@@ -66,9 +66,7 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 			}
 		}
 	}
-	if err := wr.ComputeHiddenParams(); err != nil {
-		return err
-	}
+	wr.ReserveOuterParams()
 	if err := root(ctx, wr.Plan.Root); err != nil {
 		return err
 	}
@@ -87,6 +85,15 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 // RunRoot executes an INSERT, UPDATE or DELETE, or opens a query. It sets the statement's result and row count. MERGE, and
 // a write whose RETURNING list has a subquery, are queries over data-modifying CTEs.
 func (wr *Writer) RunRoot(ctx context.Context, root plan.Root) error {
+	// A write switches to the latest state, but the subqueries of its pushed-down expressions must read the statement's snapshot.
+	for _, p := range plan.WritePrograms(root) {
+		if p == nil {
+			break
+		}
+		if err := wr.ComputeLazyParams(p); err != nil {
+			return err
+		}
+	}
 	switch r := root.(type) {
 	case *plan.Query:
 		if err := wr.beginMerge(ctx); err != nil {

@@ -10,7 +10,8 @@ import (
 // materializedCTE is a query that several stages read. It runs only as far as its furthest reader has advanced, and
 // its rows are kept until the execution ends, or the plan.WithScope that lists it.
 type materializedCTE struct {
-	input  Rows // nil once exhausted
+	input  Rows  // nil once exhausted
+	err    error // the failure of input, which each reader gets after the stored rows
 	rows   rowStore
 	memory Memory
 }
@@ -70,15 +71,13 @@ func (r *cteScanRows) Close() {}
 // fetch stores the next row of the query. It returns false if there is none.
 func (s *materializedCTE) fetch(ctx context.Context) (bool, error) {
 	if s.input == nil {
-		return false, nil
+		return false, s.err
 	}
 	row, ok, err := s.input.Next(ctx)
-	if err != nil {
-		return false, err
-	}
-	if !ok {
+	if err != nil || !ok {
+		s.err = err
 		s.end()
-		return false, nil
+		return false, err
 	}
 	err = s.rows.add(ctx, row)
 	return err == nil, err

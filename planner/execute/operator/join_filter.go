@@ -138,12 +138,12 @@ func (r *readAheadRows) Close() {
 	delete(r.run.filters, r.plan.RightFilter.Param)
 }
 
-// ParamsWithFilters returns the parameters for a scan, including the Bloom filters that joins have built for it.
-func (r *Runtime) ParamsWithFilters(s *plan.Scan) []datum.Datum {
+// ParamsWithFilters adds the Bloom filters that joins have built for a scan to a copy of its parameters.
+func (r *Runtime) ParamsWithFilters(s *plan.Scan, params []datum.Datum) []datum.Datum {
 	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { v := r.filters[p]; return !v.IsNull() }) {
-		return r.Env.Params
+		return params
 	}
-	params := slices.Clone(r.Env.Params)
+	params = slices.Clone(params)
 	for _, p := range s.Filters {
 		params[p.Index] = r.filters[p]
 	}

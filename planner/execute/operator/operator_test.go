@@ -50,7 +50,7 @@ func operate(op string, a, b expr.Expr) expr.Expr {
 }
 
 func newRuntime(p *plan.Plan) *Runtime {
-	env := &expr.Env{Params: make([]datum.Datum, len(p.Hidden)), Env: sqlfn.Env{Interrupt: context.Background()}}
+	env := &expr.Env{Params: make([]datum.Datum, len(p.OuterParams)), Env: sqlfn.Env{Interrupt: context.Background()}}
 	r := &Runtime{Env: env, Plan: p, WorkMem: 1 << 20}
 	env.Subquery = r.Subquery
 	return r
@@ -157,7 +157,7 @@ func TestJoins(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	equal := func(a, b int) bool { return a == b && a != null }
 	less := func(a, b int) bool { return a < b && a != null && b != null }
-	p := &plan.Plan{Hidden: []plan.HiddenParam{{Type: datum.Int4Array}, {Type: datum.Int4}}}
+	p := &plan.Plan{OuterParams: []datum.Type{datum.Int4Array, datum.Int4}}
 	for range 200 {
 		left, right := randomRows(rnd, 80, 2), randomRows(rnd, 12, 2)
 		l, r := values(left...), values(right...)
@@ -269,7 +269,7 @@ func TestSharedCTE(t *testing.T) {
 func TestSubqueries(t *testing.T) {
 	// Parameter 0 is the outer value used inside the subquery. Parameter 1 is used only by the comparison with the
 	// subquery's rows.
-	hidden := []plan.HiddenParam{{Type: datum.Int4}, {Type: datum.Int4}}
+	outer := []datum.Type{datum.Int4, datum.Int4}
 	is := operate("=", param(1, datum.Int4), column(0))
 	above := operate(">", param(1, datum.Int4), column(0))
 	mod := &plan.Filter{Cond: operate("=", operate("%", column(0), param(0, datum.Int4)), expr.NewConst(datum.NewInt(0), datum.Int4)),
@@ -291,7 +291,7 @@ func TestSubqueries(t *testing.T) {
 		{"above all with NULL", plan.Subquery{Kind: plan.AllSubquery, Stage: values([]int{2}, []int{null}), Test: above, Params: []int{1}}, "false false - - -"},
 		{"correlated in", plan.Subquery{Kind: plan.AnySubquery, Stage: mod, Test: is, Params: []int{0, 1}, Outer: 1}, "false true true false false"},
 	} {
-		p := &plan.Plan{Hidden: hidden, Subqueries: []plan.Subquery{c.q}}
+		p := &plan.Plan{OuterParams: outer, Subqueries: []plan.Subquery{c.q}}
 		args := make([]expr.Expr, len(c.q.Params))
 		for i := range args {
 			args[i] = column(0)

@@ -33,7 +33,7 @@ func TestSubqueryCache(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := newRuntime(&plan.Plan{Hidden: []plan.HiddenParam{{Type: datum.Int4}},
+		r := newRuntime(&plan.Plan{OuterParams: []datum.Type{datum.Int4},
 			Subqueries: []plan.Subquery{{Kind: plan.ScalarSubquery, Stage: query, Params: []int{0}, Outer: 1, Deterministic: c.repeatable}}})
 		runs := 0
 		r.Watch = func(s plan.Stage, rows Rows) Rows {

@@ -75,16 +75,15 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 	return rows, nil
 }
 
-// openSource opens a leaf stage. It first reserves memory for encoding the parameters to send to partitions, since
-// one large value may occur in them many times.
-func (r *Runtime) openSource(s plan.Stage) (Rows, error) {
-	if more := datum.TupleBytes(r.Env.Params) - r.paramBytes; more > spill.BufferBytes {
+// ReserveParams reserves memory for encoding the parameters of a scan, since one large value may occur in them many times.
+func (r *Runtime) ReserveParams(params []datum.Datum) error {
+	if more := datum.TupleBytes(params) - r.paramBytes; more > spill.BufferBytes {
 		if err := r.Held.Add(r.Context(), more); err != nil {
-			return nil, err
+			return err
 		}
 		r.paramBytes += more
 	}
-	return r.Sources.OpenSource(s)
+	return nil
 }
 
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
@@ -93,11 +92,11 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		if s.Batch != nil {
 			return &batchedScanRows{run: r, plan: s}, nil
 		}
-		return r.openSource(s)
+		return r.Sources.OpenSource(s)
 	case *plan.ReadAhead:
 		return r.openReadAhead(s)
 	case *plan.VirtualScan, *plan.PlacementHistory, *plan.CopyInput, *plan.ModifyingCTE, *plan.Colocated, *plan.LockRows:
-		return r.openSource(s)
+		return r.Sources.OpenSource(s)
 	case *plan.Values:
 		return &valuesRows{run: r, values: rowMemory{run: r}, rows: s.Rows}, nil
 	case *plan.Series:

@@ -72,7 +72,7 @@ func (r *batchedScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error)
 	}
 	if r.incomplete {
 		r.incomplete = false
-		single, err := r.run.openSource(r.plan)
+		single, err := r.run.Sources.OpenSource(r.plan)
 		if err != nil {
 			return nil, false, err
 		}
@@ -243,6 +243,10 @@ func (b *scanBatch) load(ctx context.Context, first []datum.Datum) (bool, error)
 		return false, nil
 	}
 	complete, err := b.readRows(ctx)
+	if DependsOnValues(err) { // the row that has failed may belong to a key that is never needed
+		b.size = 0
+		return false, nil
+	}
 	if !complete {
 		b.size = (len(b.keys) - needed + 1) / batchKeyGrowth
 		return false, err
@@ -268,7 +272,7 @@ func (b *scanBatch) readRows(ctx context.Context) (complete bool, _ error) {
 	params := slices.Clone(r.Env.Params) // partitions may still be using the old slice
 	params[b.plan.Keys.Index] = datum.NewArray(b.plan.KeyType(), values)
 	defer r.useParams(r.useParams(params))
-	rows, err := r.openSource(b.plan.Scan)
+	rows, err := r.Sources.OpenSource(b.plan.Scan)
 	if err != nil {
 		return false, err
 	}

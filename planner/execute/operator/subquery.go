@@ -18,6 +18,7 @@ type subqueryState struct {
 	cache  resultCache // used only if the subquery is correlated
 	last   []byte      // encoded arguments for value, if the plan has KeepsLast
 	known  bool
+	err    error         // the failure of an uncorrelated subquery, which may have run before a row needed it
 	value  datum.Datum   // result of a scalar, EXISTS or ARRAY subquery
 	set    *subquerySet  // rows of an ANY or ALL subquery
 	params []datum.Datum // parameter buffer for testing the set
@@ -61,8 +62,14 @@ func (r *Runtime) Subquery(x *expr.Subquery, args []datum.Datum) (datum.Datum, e
 		}
 		return once.value, err
 	}
+	if q.err != nil {
+		return datum.Datum{}, q.err
+	}
 	if !q.known {
 		if err := r.evaluate(s, x.Typ, q); err != nil {
+			if DependsOnValues(err) {
+				q.err = err
+			}
 			return datum.Datum{}, err
 		}
 		kept := r.Memory("The subquery") // charged until the execution ends

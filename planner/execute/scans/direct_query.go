@@ -40,15 +40,11 @@ func prepareDirect(s *plan.Scan) (_ *directScan, err error) {
 // statement must still be executed.
 func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 	s := sc.Plan.SingleKeyScan()
-	if s == nil || s.Program.Deferred != nil || !sc.suitsDirect(s) || sc.isLedElsewhere(s.Table) {
+	if s == nil || !sc.suitsDirect(s) || sc.isLedElsewhere(s.Table) {
 		return false, nil
 	}
 	d, err := prepareDirect(s)
 	if err != nil {
-		return true, err
-	}
-	params := sc.Env.Params
-	if err := sc.ComputeHiddenParams(); err != nil {
 		return true, err
 	}
 	if s.Lock == nil {
@@ -57,7 +53,6 @@ func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 		err = sc.lockDirectly(ctx, d)
 	}
 	if errors.Is(err, errDeclined) {
-		sc.Env.Params = params
 		return false, nil
 	} else if err != nil {
 		return true, err
@@ -162,7 +157,7 @@ func (sc *Scanner) readDirectly(ctx context.Context, d *directScan, mode command
 	} else if d.Access.ByHintedKey() {
 		idLookup{sc, d.Table, d.Access.Index}.confirmed(rowsByKey{key: keys.IDs[0]})
 	}
-	r.record(sc, d.Program.Encoded)
+	r.record(sc, &d.Program)
 	sc.NoteAccess(d.Table, &keys)
 	if examined := sc.CountScan(d.Access, &d.Program); r.Found {
 		examined.Add(1)

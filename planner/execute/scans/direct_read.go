@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/rule"
 )
 
@@ -81,8 +82,8 @@ func (r *directRead) run(ctx context.Context, sc *Scanner, t *catalog.Table, id 
 	return nil
 }
 
-// record adds a read whose result is used to the statistics and the workload sample. program is its pushed-down expression.
-func (r *directRead) record(sc *Scanner, program []byte) {
+// record adds a read whose result is used to the statistics and the workload sample. program is its pushed-down expression, or nil.
+func (r *directRead) record(sc *Scanner, program *plan.PushdownExpr) {
 	rule.DirectExecution.Record()
 	it := &r.item[0]
 	sc.Stats.RecordRound(r.table, r.item[:], []routing.Batch{routing.FirstItemBatch(it.Partition)})
@@ -90,8 +91,13 @@ func (r *directRead) record(sc *Scanner, program []byte) {
 		sc.Stats.RecordRow()
 	}
 	if st := sc.Stats.Recording(); st != nil {
-		op := st.Begin(recording.Command{Table: r.table, PushdownExpr: program, Params: sc.Env.Params, Unbound: r.Mode == 0})
-		op.Object(it.ID, nil, it.Partition)
+		c := recording.Command{Table: r.table, Unbound: r.Mode == 0}
+		if program != nil {
+			if params, err := sc.ParamsOf(program); err == nil { // otherwise the sample merely lacks the condition
+				c.PushdownExpr, c.Params = program.Encoded, params
+			}
+		}
+		st.Begin(c).Object(it.ID, nil, it.Partition)
 	}
 }
 

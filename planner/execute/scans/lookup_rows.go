@@ -117,9 +117,13 @@ func (sc *Scanner) EachMatch(ctx context.Context, m *plan.Modify, o plan.Resolve
 	if program.Filter, err = projection.WithoutVolatile(m.Program.Filter); err != nil {
 		return err
 	}
+	evalContext, err := sc.EvalContext(&m.Program)
+	if err != nil {
+		return err
+	}
 	read := command.Read{
 		Table: m.Table.ID, Schema: m.Table.Version, Spans: o.Spans, Lookup: sc.ResolveLookup(m.Access),
-		PushdownExpr: command.EncodePushdownExpr(&program), Context: sc.EvalContext(&m.Program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
+		PushdownExpr: command.EncodePushdownExpr(&program), Context: evalContext, Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
 	read.Context.ColocatedKey = o.ColocatedKey
 	scan, err := sc.scanHome(m.Table, read, len(program.Project), nil, &o)

@@ -39,6 +39,8 @@ type batchedScan struct {
 	plan *plan.Scan
 	rows operator.Rows
 	goal int64
+	// params are those of the first batch. A later one skips the rows of the earlier ones, so a change of a setting must not affect it.
+	params []datum.Datum
 	// limit is the number of rows per partition in the last batch that read all of them, or -1 for all rows. raised holds the
 	// limits of the partitions that have been read again since.
 	limit  int64
@@ -56,11 +58,16 @@ type batchedScan struct {
 
 // partitionBatch asks a scan for the first rows of each partition, with the partition in an additional column.
 type partitionBatch struct {
-	only []object.PartitionID // if not nil, the scan may omit the other partitions
+	only   []object.PartitionID // if not nil, the scan may omit the other partitions
+	params []datum.Datum
 }
 
 func (sc *Scanner) openBatched(s *plan.Scan, examined counters.Counter) (operator.Rows, error) {
-	r := &batchedScan{sc: sc, plan: s, goal: s.Goal.Rows(&sc.Env), used: map[object.PartitionID]int64{}, examined: examined}
+	params, err := sc.ParamsOf(&s.Program)
+	if err != nil {
+		return nil, err
+	}
+	r := &batchedScan{sc: sc, plan: s, params: params, goal: s.Goal.Rows(&sc.Env), used: map[object.PartitionID]int64{}, examined: examined}
 	r.limit = r.goal
 	if r.goal > 0 {
 		r.limit = shareOf(r.goal, sc.partitionsSharing(s))
@@ -88,7 +95,7 @@ func shareOf(rows, partitions int64) int64 {
 func (sc *Scanner) hasOwnWrites(s *plan.Scan) bool { return sc.Tx.Wrote(s.Table) }
 
 func (r *batchedScan) open() error {
-	rows, err := r.sc.openFirstRows(r.plan, r.limit, &partitionBatch{}, r.examined)
+	rows, err := r.sc.openFirstRows(r.plan, r.limit, &partitionBatch{params: r.params}, r.examined)
 	if err == nil {
 		_, locks := rows.(*lockingScan)
 		r.rows, r.spent, r.shared = rows, false, locks || r.sc.hasOwnWrites(r.plan)
@@ -164,7 +171,7 @@ func (r *batchedScan) raiseLimits(limit int64) error {
 			parts = append(parts, p)
 		}
 	}
-	more, err := r.sc.openFirstRows(r.plan, limit, &partitionBatch{only: parts}, r.examined)
+	more, err := r.sc.openFirstRows(r.plan, limit, &partitionBatch{only: parts, params: r.params}, r.examined)
 	if err != nil {
 		return err
 	}

@@ -277,10 +277,11 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	if err := sc.ComputeDeferredParams(&s.Program); err != nil {
+	evalContext, err := sc.EvalContext(&s.Program)
+	if err != nil {
 		return err
 	}
-	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program),
+	read := command.Read{Table: s.Table.ID, Schema: s.Table.Version, PushdownExpr: s.Program.Encoded, Context: evalContext,
 		Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes}
 	found, err := sc.readLocked(ctx, sc.Tx, s, ids, nil, read, s.Columns, 0)
 	if err != nil {

@@ -17,9 +17,13 @@ func (sc *Scanner) ReadForMove(m *plan.Move, objects plan.ResolvedKeys, except o
 	t, p := m.Table, m.Program.PushdownExpr
 	c := &catalog.SystemColumns[catalog.PartitionColumn]
 	p.Project = append(slices.Clip(p.Project), expr.NewColumn(len(t.Columns)+catalog.PartitionColumn, c.Type, c.Name))
+	evalContext, err := sc.EvalContext(&m.Program)
+	if err != nil {
+		return nil, err
+	}
 	read := command.Read{
 		Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&p),
-		Context: sc.EvalContext(&m.Program), Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
+		Context: evalContext, Limit: -1, ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
 	if sc.Snapshot != nil { // read the same snapshot as the subqueries
 		objects = sc.idsAsRanges(t, objects)

@@ -124,10 +124,6 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 	for _, t := range s.Joined {
 		countIndexScan(sc.CountersOf(t), t, nil)
 	}
-	// A later batch skips the rows of the earlier ones, so all batches need the same parameters.
-	if err := sc.ComputeDeferredParams(&s.Program); err != nil {
-		return nil, err
-	}
 	if s.Goal != nil && (s.Offset == nil || sc.partitionsSharing(s) > 1) {
 		return sc.openBatched(s, examined)
 	}
@@ -141,6 +137,10 @@ func (sc *Scanner) OpenScan(s *plan.Scan) (operator.Rows, error) {
 // openFirstRows is OpenScan for a caller that needs the given number of rows, or all if first is -1. The batch may be
 // nil, and does not apply to a scan that takes locks.
 func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatch, examined counters.Counter) (operator.Rows, error) {
+	evalContext, err := sc.scanContext(s, batch)
+	if err != nil {
+		return nil, err
+	}
 	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
@@ -161,12 +161,12 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 	}
 	read := command.Read{
 		Table: table.ID, Schema: table.Version, Reverse: s.Reverse,
-		PushdownExpr: s.Program.Encoded, Context: sc.EvalContext(&s.Program), Limit: first,
+		PushdownExpr: s.Program.Encoded, Context: evalContext, Limit: first,
 		ChunkBytes: sc.svc.cfg.ChunkBytes,
 	}
 	read.Context.ColocatedKey = objects.ColocatedKey
 	if s.Filters != nil && (sc.Tx == nil || from != nil) { // a transaction would have to store the filters and send them at COMMIT
-		read.Context.Params = sc.Run.ParamsWithFilters(s)
+		read.Context.Params = sc.Run.ParamsWithFilters(s, read.Context.Params)
 	}
 	if sc.Tx == nil {
 		read.MaxStaleness = sc.Settings.MaxStaleness.Milliseconds()
@@ -229,6 +229,18 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 		scan.order, scan.mergeLimit = s.TableOrder.Keys, plan.TableOrderRows
 	}
 	return sc.inTableOrder(s, scan, merges), nil
+}
+
+// scanContext returns the context of a scan's pushed-down expression. The batch may be nil.
+func (sc *Scanner) scanContext(s *plan.Scan, batch *partitionBatch) (command.EvalContext, error) {
+	c, err := sc.EvalContext(&s.Program)
+	if err != nil {
+		return c, err
+	}
+	if batch != nil && c.Params != nil {
+		c.Params = batch.params
+	}
+	return c, sc.Run.ReserveParams(c.Params)
 }
 
 // partitionsOf returns the partitions that a scan of t reads, and its command.Read.Layout.

@@ -55,15 +55,9 @@ func (sc *Scanner) guessGroup(ctx context.Context) (*catalog.Table, object.ID) {
 
 // beginPeeking prepares the environment for peek, until end is called.
 func (sc *Scanner) beginPeeking() (end func()) {
-	params, subquery := sc.Env.Params, sc.Env.Subquery
+	subquery := sc.Env.Subquery
 	sc.Env.Subquery = nil
-	if hidden := sc.Plan.Hidden; len(hidden) > 0 {
-		sc.Env.Params = slices.Concat(params, make([]datum.Datum, len(hidden)))
-		for i, h := range hidden {
-			sc.Env.Params[len(params)+i] = sc.peek(h.Expr)
-		}
-	}
-	return func() { sc.Env.Params, sc.Env.Subquery = params, subquery }
+	return func() { sc.Env.Subquery = subquery }
 }
 
 // peek evaluates an expression before its statement starts. It returns NULL if that fails or could have an effect.

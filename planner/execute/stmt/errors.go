@@ -17,7 +17,7 @@ import (
 // they always report schema public and include the failing row. ToClient corrects the names and removes details
 // that the role may not read. Foreign key errors are created on this node and need no correction.
 func (st *Statement) ToClient(err error) error {
-	err = st.Catalog().ResolveTypeNames(err)
+	err = st.Catalog().ResolveTypeNames(st.keptError(err))
 	failed := pgerror.As(err)
 	if failed == nil || failed.Table == "" || failed.Code == pgerror.ForeignKeyViolation {
 		return err

@@ -2,7 +2,6 @@ package stmt
 
 import (
 	"context"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -11,57 +10,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// ComputeHiddenParams evaluates the hidden parameters in order, because a subquery may use the earlier ones.
-func (st *Statement) ComputeHiddenParams() error {
-	if len(st.Plan.Hidden) == 0 {
-		return nil
-	}
-	before := len(st.Env.Params)
-	all := make([]datum.Datum, before+len(st.Plan.Hidden))
-	copy(all, st.Env.Params)
-	for i, h := range st.Plan.Hidden {
-		if h.Expr == nil || h.Deferred {
-			continue
-		}
-		st.Env.Params = all
-		v, err := h.Expr.Eval(&st.Env)
-		if err != nil {
-			return err
-		}
-		if len(st.Plan.Subqueries) > 0 {
-			all = slices.Clone(all) // partitions may still reference the previous slice
-		}
-		all[before+i] = v
-	}
-	st.Env.Params = all
-	if made := st.Settings.Values; made != nil {
-		st.Held.TakeOver(made) // the values live as long as the statement
-	}
-	return nil
-}
-
-// ComputeDeferredParams evaluates the parameters of p.Deferred.
-func (st *Statement) ComputeDeferredParams(p *plan.PushdownExpr) error {
-	if len(p.Deferred) == 0 {
-		return nil
-	}
-	all := slices.Clone(st.Env.Params) // partitions may still reference the previous slice
-	hidden := all[len(all)-len(st.Plan.Hidden):]
-	for _, i := range p.Deferred {
-		var err error
-		if hidden[i], err = st.Plan.Hidden[i].Expr.Eval(&st.Env); err != nil {
-			return err
-		}
-	}
-	st.Env.Params = all
-	return nil
-}
-
 // EvalContext returns the parameters, format and random seed that a pushed-down expression needs.
-func (st *Statement) EvalContext(p *plan.PushdownExpr) command.EvalContext {
+func (st *Statement) EvalContext(p *plan.PushdownExpr) (command.EvalContext, error) {
 	c := command.EvalContext{Format: st.Settings.FormatText, OwnRevision: st.OwnRevision()}
 	if p.UsesParams {
-		c.Params = st.Env.Params
+		var err error
+		if c.Params, err = st.ParamsOf(p); err != nil {
+			return c, err
+		}
 	}
 	if p.Volatile {
 		if st.seed == 0 {
@@ -71,7 +27,7 @@ func (st *Statement) EvalContext(p *plan.PushdownExpr) command.EvalContext {
 		c.Reseed(0)
 		st.seed += 2
 	}
-	return c
+	return c, nil
 }
 
 // OwnRevision returns the revision that the statement must show for the rows that its transaction writes. It is 0 if the

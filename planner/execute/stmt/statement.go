@@ -68,16 +68,18 @@ type Statement struct {
 	// Reserved is delegation.Request.Reserved on a delegate, and otherwise nil.
 	Reserved []object.ID
 
-	txns        *txn.Manager
-	rand        func() uint64
-	seed        uint64 // chosen when a pushed-down expression first needs random values
-	role        CodeRole
-	actsFor     object.OID             // see ActFor
-	failedIn    *catalog.Table         // table of the first write that failed
-	recording   *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
-	queues      *queue.Store           // nil until Queues is called
-	ownStats    routing.Stats
-	ownLocality txn.Locality // used only outside a transaction
+	txns         *txn.Manager
+	rand         func() uint64
+	seed         uint64 // chosen when a pushed-down expression first needs random values
+	role         CodeRole
+	actsFor      object.OID             // see ActFor
+	failedIn     *catalog.Table         // table of the first write that failed
+	recording    *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
+	queues       *queue.Store           // nil until Queues is called
+	lazyParams   []lazyParam            // nil until one is needed
+	failedParams []lazyParam            // each failure of a lazy parameter, even if it was computed again
+	ownStats     routing.Stats
+	ownLocality  txn.Locality // used only outside a transaction
 }
 
 // RowOverhead is the approximate memory that a statement needs to keep a row, in addition to its id and encoded values.
@@ -106,6 +108,10 @@ func (st *Statement) initRuntime(sources operator.Sources) {
 	st.Run = operator.Runtime{Env: &st.Env, Sources: sources, Plan: st.Plan, Held: &st.Held, Values: st.Settings.Values, WorkMem: st.Settings.WorkMemBytes(), Disk: st.Settings.Disk, Rules: st.Settings.Rules}
 	if len(st.Plan.Subqueries) > 0 {
 		st.Env.Subquery = st.Run.Subquery
+	}
+	if len(st.Plan.LazyParams) > 0 {
+		st.Env.LazyParam = st.readLazyParam
+		st.lazyParams, st.failedParams = nil, nil
 	}
 	if st.Settings.Routines != nil {
 		st.Env.Routine, st.Env.TableExpr, st.Run.CallSet = st.callRoutine, st.evalTableExpr, st.callRoutineSet

@@ -22,6 +22,8 @@ type Session struct {
 	// Setting implements current_setting. It returns the value of a run-time parameter, and whether the parameter
 	// exists.
 	Setting func(name string) (string, bool)
+	// SettingsVersion returns a number that changes whenever a statement or set_config changes a parameter. It may be nil.
+	SettingsVersion func() uint64
 	// SetSetting implements set_config. If it is nil, the call is rejected.
 	SetSetting func(name, value string, local bool) (string, error)
 	// Sequence implements nextval, currval and lastval. name is empty for lastval. If Sequence is nil, the calls
