@@ -9,11 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/dml"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -178,8 +180,20 @@ func errAfterExplainedWrite(ctx context.Context, err error) error {
 		WithDetail("The statement's writes have taken effect.")
 }
 
-// explainWithoutRunning collects the keys and partitions that an execution would start with.
+// explainWithoutRunning collects the keys and partitions that an execution would start with. It runs no subquery and no
+// routine, and omits the keys that depend on one. Only the dry run of a MOVE reads rows, if that has no effect.
 func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) error {
+	_, moves := root.(*plan.Move)
+	if p := e.st.Plan; !moves || p.CallsVolatile || p.Routines.MayWrite() || p.Root.(*plan.Explain).Plan.LockOf(nil) != nil {
+		e.st.DisableCalls()
+	}
+	if err := e.resolveForExplain(ctx, root); !errors.Is(err, stmt.ErrCallsDisabled) {
+		return err
+	}
+	return nil
+}
+
+func (e *Execution) resolveForExplain(ctx context.Context, root plan.Root) error {
 	switch r := root.(type) {
 	case *plan.Query:
 		return e.writer.Scanner.ExplainStage(ctx, r.Stage)
@@ -212,7 +226,8 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 	return nil
 }
 
-// explainInsert computes and locates the rows of INSERT ... VALUES, unless that would consume sequence values.
+// explainInsert computes and locates the rows of INSERT ... VALUES, unless that would have an effect, such as consuming
+// sequence values.
 func (e *Execution) explainInsert(ctx context.Context, n *plan.Insert) error {
 	if n.Source != nil {
 		return e.writer.Scanner.ExplainStage(ctx, n.Source)
@@ -223,6 +238,10 @@ func (e *Execution) explainInsert(ctx context.Context, n *plan.Insert) error {
 	var ids []object.ID
 	noSerial := func(int) (int64, error) { return 0, errors.New("execute: sequences are not advanced by EXPLAIN") }
 	for i := range min(len(n.Rows), plan.MaxExplainedObjects) {
+		if slices.ContainsFunc(n.Rows[i], expr.HasVolatileSessionCall) {
+			ids = nil
+			break
+		}
 		c, err := n.Build(&e.st.Env, i, nil, nil, noSerial)
 		if err != nil {
 			ids = nil

@@ -55,6 +55,10 @@ func (wr *Writer) step(ctx context.Context, role stmt.CodeRole, purpose stmt.Pur
 // Execute calls root with the root of the statement's plan. It then does the work that
 // follows the last write: unread data-modifying CTEs, constraints and AFTER triggers.
 func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.Root) error) error {
+	wr.ReserveOuterParams()
+	if x, ok := wr.Plan.Root.(*plan.Explain); ok && !x.Analyze { // nothing is left to finish
+		return root(ctx, x)
+	}
 	routines, ctes := wr.RunsRoutines(), wr.Plan.HasModifyingCTE()
 	if routines && !wr.Tx.InheritsView() || !routines && ctes { // its reads must not see the writes of its other parts
 		defer wr.hideOwnWrites()()
@@ -66,7 +70,6 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 			}
 		}
 	}
-	wr.ReserveOuterParams()
 	if err := root(ctx, wr.Plan.Root); err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -20,8 +20,8 @@ func (sc *Scanner) ExplainStage(ctx context.Context, s plan.Stage) error {
 	return sc.ExplainAccess(ctx, scan.Access, scan.Lock == nil, sc.readsCopy(scan))
 }
 
-// ExplainAccess resolves and locates the keys of an access. The keys stay unresolved if a prepared EXPLAIN lacks
-// parameter values. Set the argument alone if this kind of statement contacts only the home partition when its key
+// ExplainAccess resolves and locates the keys of an access. The keys stay unresolved if they cannot be computed,
+// as when a prepared EXPLAIN lacks parameter values. Set the argument alone if this kind of statement contacts only the home partition when its key
 // ranges have one. Otherwise key ranges are reported as contacting all partitions. Set copied if it reads a copy of a
 // reference table.
 func (sc *Scanner) ExplainAccess(ctx context.Context, a *plan.Access, alone, copied bool) error {
@@ -37,7 +37,7 @@ func (sc *Scanner) ExplainAccess(ctx context.Context, a *plan.Access, alone, cop
 	}
 	objects, err := sc.Resolve(a, false)
 	if err != nil {
-		if pgerror.HasCode(err, pgerror.UndefinedParameter) {
+		if operator.DependsOnValues(err) {
 			return nil
 		}
 		return err

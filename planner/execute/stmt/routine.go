@@ -1,6 +1,8 @@
 package stmt
 
 import (
+	"errors"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -12,6 +14,15 @@ import (
 
 // RunsRoutines reports whether the statement may run routines in its transaction.
 func (st *Statement) RunsRoutines() bool { return st.Tx != nil && st.Plan.Routines.Any() }
+
+// ErrCallsDisabled is the error of a subquery or a routine after DisableCalls.
+var ErrCallsDisabled = errors.New("stmt: the statement is only explained")
+
+// DisableCalls makes the subqueries and routines in the statement's expressions fail instead of running.
+func (st *Statement) DisableCalls() {
+	st.Env.Subquery = func(*expr.Subquery, []datum.Datum) (datum.Datum, error) { return datum.Null, ErrCallsDisabled }
+	st.Env.Routine = func(*expr.RoutineCall, []datum.Datum) (datum.Datum, error) { return datum.Null, ErrCallsDisabled }
+}
 
 // callRoutine implements expr.Env.Routine.
 func (st *Statement) callRoutine(x *expr.RoutineCall, args []datum.Datum) (datum.Datum, error) {
