@@ -83,7 +83,10 @@ type ExprBinder struct {
 
 // NoteRoutine records that the statement may call a user-defined routine. See
 // plan.Plan.Routines.
-func (b *ExprBinder) NoteRoutine(v expr.Volatility) { b.routines.Add(v) }
+func (b *ExprBinder) NoteRoutine(v expr.Volatility) {
+	b.routines.Add(v)
+	b.optimizer.ChangesSettings = b.optimizer.ChangesSettings || v == expr.Volatile
+}
 
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
 // not yet determined.
@@ -348,6 +351,9 @@ func (b *ExprBinder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.
 	boolean, err := expr.CoerceBool(x, what)
 	if pe := pgerror.As(err); pe != nil {
 		pe.At(startPosition(e))
+	}
+	if err == nil && (what == "WHERE" || what == "JOIN/ON" || what == "POLICY") {
+		return b.allowEarlyKeys(boolean, p.Scope)
 	}
 	return boolean, err
 }

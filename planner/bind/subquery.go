@@ -46,7 +46,10 @@ func (b *subqueryBinder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, know
 		e.Operands = operands.Params
 		args = append(args[:len(args):len(args)], operands.Args...)
 	}
-	return expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
+	e.HasEffect = b.optimizer.HasEffect(e.Query)
+	x, err := expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
+	x.HasEffect = e.HasEffect
+	return x, err
 }
 
 // checkSingleColumn fails unless q returns exactly one column.

@@ -149,6 +149,7 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 	b.varying = b.varying[:first+len(outside)]
 	q.Correlated = q.level.uses() != uses || len(outside) > 0
 	q.Volatile = b.optimizer.IsVolatileCTE(q.CTE)
+	q.HasEffect = b.optimizer.HasEffect(q.Query) || b.optimizer.HasEffect(q.Base) || b.optimizer.HasEffect(q.Step)
 	q.readsWorkingTable = slices.ContainsFunc(outside, func(read *withQuery) bool { return read.inRecursiveTerm })
 	return nil
 }

@@ -26,6 +26,8 @@ type CTE struct {
 	Correlated bool
 	// Volatile means that the CTE calls a volatile function. All references must then see the rows of the same run.
 	Volatile bool
+	// HasEffect has the same meaning as in SubqueryExpr. It is false for a data-modifying CTE.
+	HasEffect bool
 	// Scoped means that the CTE is correlated, and that its references share the rows that a WithScope keeps.
 	Scoped bool
 }

@@ -16,6 +16,8 @@ type SubqueryExpr struct {
 	// from the outer row that form the left side of the test.
 	Test     expr.Expr
 	Operands []*expr.Param
+	// HasEffect means that running Query may write, lock rows or change the state of the session.
+	HasEffect bool
 	// Repeated means that the subquery appears in several places, so it cannot be turned into a join.
 	Repeated bool
 	// KeepsLast has the same meaning as in plan.Subquery.

@@ -38,7 +38,7 @@ type Planner struct {
 	// SearchesByKey means that the conditions select the rows with some values of a foreign or unique key. An index then beats a
 	// scan of their placement groups, although there are no statistics to show it.
 	SearchesByKey bool
-	// ChangesSettings means that the statement calls set_config.
+	// ChangesSettings means that the statement calls set_config, or a volatile routine, which may do so.
 	ChangesSettings bool
 	// Estimates, if not nil, receives the estimated row count of each stage.
 	Estimates map[plan.Stage]float64

@@ -237,12 +237,12 @@ func onlyTable(n joinNode) *relationLeaf {
 	return l
 }
 
-// CanPushDown reports whether a partition can evaluate x. The coordinator computes subqueries and session-dependent
-// values only once, before it sends x. A subquery in x must therefore be uncorrelated, and must not be inside a
-// CASE, COALESCE, AND or OR that might skip it (but see isColumnEquality). x must also not need the session or a
-// user-defined function for each row.
+// CanPushDown reports whether a partition should evaluate x. The coordinator computes subqueries and session-dependent
+// values before it sends x, so a subquery must be uncorrelated and have no effect. x must not need the session or a
+// user-defined function for each row. A subquery inside a CASE, COALESCE, AND or OR also stays on the coordinator, because
+// the rows may not need it and it can be costly (but see isColumnEquality).
 func CanPushDown(x expr.Expr) bool {
-	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !guardsSessionCall(x)
+	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !expr.HasSubqueryWithEffect(x)
 	expr.Walk(x, func(e expr.Expr) bool {
 		switch e := e.(type) {
 		case *expr.Subquery:
@@ -264,28 +264,6 @@ func CanPushDown(x expr.Expr) bool {
 func isColumnEquality(x expr.Expr) bool {
 	call, ok := x.(*expr.Call)
 	return ok && call.Op == "=" && len(call.Args) == 2 && underlyingColumn(call.Args[0]) != nil && isRuntimeConstant(call.Args[1])
-}
-
-// guardsSessionCall reports whether x has a CASE or COALESCE that depends on the row and may skip the call of a session
-// function with arguments, such as current_setting. That call may fail, so it must not be computed in advance.
-func guardsSessionCall(x expr.Expr) (found bool) {
-	var search func(x expr.Expr, guarded bool)
-	search = func(x expr.Expr, guarded bool) {
-		expr.Walk(x, func(e expr.Expr) bool {
-			switch e := e.(type) {
-			case *expr.Case, *expr.Coalesce:
-				if !guarded && expr.HasColumns(e) {
-					search(e, true)
-					return false
-				}
-			case *expr.Call:
-				found = found || guarded && e.Fn.Session && len(e.Args) > 0
-			}
-			return !found && expr.NeedsSession(e)
-		})
-	}
-	search(x, false)
-	return found
 }
 
 // allOf returns the conjunction of conds, or nil if conds is empty.

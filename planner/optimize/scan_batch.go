@@ -20,7 +20,7 @@ const maxRowsPerKey = 32
 
 // BatchScans gives the correlated scans of a finished plan their batches. It must follow UseTableOrder.
 func (p *Planner) BatchScans(out *plan.Plan) {
-	if p.outerParamCount == 0 || p.locksRows || p.ChangesSettings || out.HasModifyingCTE() || !p.Rules.Enabled(rule.BatchScan) {
+	if p.outerParamCount == 0 || p.locksRows || out.HasModifyingCTE() || !p.Rules.Enabled(rule.BatchScan) {
 		return
 	}
 	b := &scanBatcher{planner: p, plan: out, outer: map[*expr.Param]outerColumn{}, applyParams: map[*plan.Apply][]*expr.Param{}}
@@ -244,7 +244,7 @@ func (p *Planner) canBatch(s *plan.Scan) bool {
 	for _, a := range program.Aggregates {
 		computed = append(computed, a.Exprs()...)
 	}
-	return plain && !slices.ContainsFunc(computed, p.mayFailOrChange)
+	return plain && !slices.ContainsFunc(computed, p.mayFailOrChange) && !slices.ContainsFunc(s.Access.AppendExprs(nil), p.ReadsChangingSetting)
 }
 
 // batchFor returns a batch of s without its sources, or nil if the scan cannot have one.

@@ -23,9 +23,19 @@ func (p *Planner) noVolatileSubquery(x expr.Expr) bool {
 	return !expr.HasSubquery(x) || !p.volatileSearch().subqueries(x)
 }
 
+// HasEffect reports whether running q may write, lock rows or change the state of the session. The data-modifying WITH queries
+// that it references do not count, because they run in any case.
+func (p *Planner) HasEffect(q *logical.Select) bool {
+	s := p.volatileSearch()
+	s.effects = true
+	return s.query(q)
+}
+
 // volatileSearch looks for a call of a volatile function. Its methods report whether they have found one.
 type volatileSearch struct {
 	planner *Planner
+	// effects makes it look for effects instead. Functions such as random have none, and locking clauses have one.
+	effects bool
 	visited map[int]bool // subqueries, by number; one can appear in many expressions
 }
 
@@ -39,12 +49,16 @@ func (s volatileSearch) query(q *logical.Select) bool {
 
 func (s volatileSearch) relation(r logical.Relation) bool {
 	switch r := r.(type) {
+	case *logical.Table:
+		return s.effects && (r.Lock != nil || s.expr(r.RowSecurityFilter))
+	case *logical.CTEReference:
+		return s.effects && r.With.HasEffect
 	case *logical.ComputedRows:
 		return s.stage(r.Stage)
 	case *logical.Subquery:
 		return s.query(r.Query)
 	case *logical.SetOperation:
-		return s.query(r.Left) || s.query(r.Right)
+		return s.effects && r.Locks != nil || s.query(r.Left) || s.query(r.Right)
 	case *logical.Windows:
 		return s.query(r.Query) || slices.ContainsFunc(r.Windows, s.window)
 	case *logical.WithScope:
@@ -79,6 +93,9 @@ func (s volatileSearch) stage(stage plan.Stage) bool {
 func (s volatileSearch) exprs(list []expr.Expr) bool { return slices.ContainsFunc(list, s.expr) }
 
 func (s volatileSearch) expr(x expr.Expr) bool {
+	if s.effects {
+		return expr.HasVolatileSessionCall(x) && expr.VolatilityOf(x) == expr.Volatile || s.subqueries(x)
+	}
 	return x != nil && (expr.VolatilityOf(x) == expr.Volatile || s.subqueries(x))
 }
 
@@ -86,7 +103,8 @@ func (s volatileSearch) subqueries(x expr.Expr) (found bool) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		if sub, ok := x.(*expr.Subquery); ok && !found && !s.visited[sub.Number] {
 			s.visited[sub.Number] = true
-			found = s.query(s.planner.subqueries[sub.Number].Query)
+			e := s.planner.subqueries[sub.Number]
+			found = s.effects && e.HasEffect || !s.effects && s.query(e.Query)
 		}
 		return !found && expr.HasSubquery(x)
 	})

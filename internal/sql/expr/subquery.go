@@ -17,6 +17,9 @@ type Subquery struct {
 	// Args holds the values from the current row that the subquery refers to.
 	Args []Expr
 	Typ  datum.Type
+	// HasEffect means that running the subquery has an effect, such as a write or a row lock, which must not happen
+	// before a row needs the value. It is not encoded.
+	HasEffect bool
 
 	ext treeExtent
 }
@@ -50,7 +53,9 @@ func (e *Subquery) Eval(env *Env) (datum.Datum, error) {
 func (e *Subquery) children() []Expr { return e.Args }
 
 func (e *Subquery) withChildren(_ Interrupter, args []Expr) (Expr, error) {
-	return NewSubquery(e.Number, e.Typ, args...)
+	x, err := NewSubquery(e.Number, e.Typ, args...)
+	x.HasEffect = e.HasEffect
+	return x, err
 }
 
 func (e *Subquery) appendHead(dst []byte) []byte {
@@ -61,4 +66,14 @@ func (e *Subquery) extent() treeExtent { return e.ext }
 
 func (e *Subquery) format(p *printer) {
 	p.put("(SubPlan ", strconv.Itoa(e.Number+1), ")")
+}
+
+// IgnoreSubqueryEffects returns e with subqueries that may run before a row needs them.
+func IgnoreSubqueryEffects(stop Interrupter, e Expr) (Expr, error) {
+	return rewrite(stop, e, hasEffectSubquery, func(e Expr) (Expr, error) {
+		if s, ok := e.(*Subquery); ok && s.HasEffect {
+			return NewSubquery(s.Number, s.Typ, s.Args...)
+		}
+		return e, nil
+	})
 }

@@ -10,12 +10,13 @@ const (
 	hasSubquery
 	hasStable
 	hasVolatile
-	hasPerRow       // a node whose value may differ from row to row
-	hasSession      // see NeedsSession
-	hasSessionCall  // see HasVolatileSessionCall
-	hasSessionByRow // see NeedsSessionByRow
-	hasFoldable     // a node that Fold may replace
-	hasRoutine      // see HasRoutine
+	hasPerRow         // a node whose value may differ from row to row
+	hasSession        // see NeedsSession
+	hasSessionCall    // see HasVolatileSessionCall
+	hasSessionByRow   // see NeedsSessionByRow
+	hasFoldable       // a node that Fold may replace
+	hasRoutine        // see HasRoutine
+	hasEffectSubquery // see Subquery.HasEffect
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
@@ -38,7 +39,9 @@ func traitsOf(e Expr) traits {
 		}
 		return hasParam
 	case *Subquery:
-		t = hasSubquery
+		if t = hasSubquery; e.HasEffect {
+			t |= hasEffectSubquery
+		}
 	case *RoutineCall:
 		if t, callsOrBranches = hasRoutine, true; e.Volatility == Volatile {
 			t |= hasPerRow | hasSessionCall
@@ -105,6 +108,9 @@ func HasParams(e Expr) bool { return hasTraits(e, hasParam) }
 // HasSubquery reports whether an expression contains a subquery, in which case only the coordinator can evaluate
 // it.
 func HasSubquery(e Expr) bool { return hasTraits(e, hasSubquery) }
+
+// HasSubqueryWithEffect reports whether an expression contains a subquery that must not run before a row needs it.
+func HasSubqueryWithEffect(e Expr) bool { return hasTraits(e, hasEffectSubquery) }
 
 // HasRoutine reports whether an expression calls a user-defined function, in which case only the coordinator can
 // evaluate it.

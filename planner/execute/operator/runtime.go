@@ -130,6 +130,9 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 		if err != nil {
 			return nil, err
 		}
+		if count == 0 { // opening the input would compute its keys
+			return EmptyRows{}, nil
+		}
 		input, err := r.Open(s.Input)
 		rows := &limitRows{input: input, skip: offset, count: count}
 		if s.WithTies {

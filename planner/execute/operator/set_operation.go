@@ -41,7 +41,7 @@ func (r *Runtime) openSetOperation(s *plan.SetOperation) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	right, err := r.Open(s.Right)
+	right, err := r.openWhenRead(s.Right)
 	if err != nil {
 		left.Close()
 		return nil, err
