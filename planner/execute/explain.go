@@ -190,6 +190,7 @@ func (e *Execution) explainWithoutRunning(ctx context.Context, root plan.Root) e
 	if err := e.resolveForExplain(ctx, root); !errors.Is(err, stmt.ErrCallsDisabled) {
 		return err
 	}
+	e.st.Stats.Explained().KeysUnknown = true
 	return nil
 }
 

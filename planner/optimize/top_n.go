@@ -21,17 +21,19 @@ import (
 // of the copy. It returns nil if there is nothing to postpone.
 //
 // As in PostgreSQL, calls of volatile user-defined functions are postponed until after ORDER BY even without a limit, so
-// that their side effects happen in that order.
+// that their side effects happen in that order. So are the later columns that may see those effects.
 func (p *Planner) postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	limited := q.Limit != nil && q.Limit.Count != nil
 	if !limited && (len(q.Order) == 0 || q.Limit != nil) || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
 	}
 	late := make([]bool, len(q.Output))
+	hasEffects := false
 	for i, c := range q.Output {
-		hasEffects := expr.HasRoutine(c.Expr) && expr.VolatilityOf(c.Expr) == expr.Volatile
+		hasEffects = hasEffects || expr.HasRoutine(c.Expr) && expr.VolatilityOf(c.Expr) == expr.Volatile
+		keepsOrder := hasEffects && p.exprMayChange(c.Expr)
 		savesWork := limited && !CanPushDown(c.Expr) && (p.Rules.Apply(rule.PostponeProjection) || p.exprMayChange(c.Expr))
-		late[i] = (hasEffects || savesWork) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
+		late[i] = (keepsOrder || savesWork) && !slices.ContainsFunc(q.Order, func(k logical.SortKey) bool { return k.Column == i })
 	}
 	if !slices.Contains(late, true) {
 		return nil, nil, nil

@@ -15,6 +15,8 @@ type ExecStats struct {
 	Objects []ExplainedObject
 	Keys    int
 	Ranges  int
+	// KeysUnknown means that only an execution could compute the keys, because they depend on a subquery or a routine.
+	KeysUnknown bool
 	// Cached, Asked and Home count the objects whose location came from the cache, from the oracle, and from static
 	// placement.
 	Cached, Asked, Home int

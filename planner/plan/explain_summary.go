@@ -50,7 +50,9 @@ func (p *Plan) summary(f *ExecStats, verbose, times bool) explainFields {
 		add("Partition IDs", partitionList(f.Partitions))
 		add("Atomicity", p.atomicity(f))
 	}
-	add("Round Trips", int64(f.Rounds))
+	if !f.KeysUnknown {
+		add("Round Trips", int64(f.Rounds))
+	}
 	if !f.Analyzed {
 		return list
 	}

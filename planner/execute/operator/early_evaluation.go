@@ -17,8 +17,8 @@ var executionErrorClasses = []string{"08", "25", "40", "53", "57", "58"}
 // DependsOnValues reports whether err is the result of evaluating an expression, such as a division by zero, and not a failure
 // of the execution. If the expression was evaluated before a row needed it, the statement can continue.
 func DependsOnValues(err error) bool {
-	e, ok := err.(*pgerror.Error) //nolint:errorlint // a wrapped error asks for a restart
-	return ok && !slices.Contains(executionErrorClasses, e.Code[:2]) && e.Code != pgerror.LockNotAvailable
+	e := pgerror.As(err)
+	return e != nil && !slices.Contains(executionErrorClasses, e.Code[:2]) && e.Code != pgerror.LockNotAvailable && e.Code != pgerror.InternalError
 }
 
 // EvalAndKeep evaluates an expression that reads no row. Its value stays charged until the execution ends.
