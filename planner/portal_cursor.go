@@ -50,7 +50,7 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 	if err = p.Held.Add(ctx, parameterBytes(r.params)); err == nil {
 		err = cursor.startRun(ctx)
 	}
-	if err == nil {
+	if err == nil && !cursor.run.locksOnFetch() {
 		err = cursor.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
 	if err != nil {
@@ -72,6 +72,9 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 
 // Next implements portals.Run.
 func (p *portal) Next(ctx context.Context) ([]datum.Datum, bool, error) { return p.run.next(ctx) }
+
+// ExpectRows implements portals.Run.
+func (p *portal) ExpectRows(n int64) { p.run.expectRows(n) }
 
 // Tag implements portals.Run.
 func (p *portal) Tag(rows int64) string { return p.run.result.Tag(rows) }
@@ -99,6 +102,10 @@ func (p *portal) Adopt(rows *portals.CursorRows) {
 	p.run = statementRun{
 		s: p.run.s, st: p.Statement, plan: rows.Plan, columns: rows.Columns, openedAt: rows.OpenedAt, returnedRow: true,
 		result: &bufferedResult{Result: &portals.StaticResult{CommandTag: "SELECT"}, rows: rows},
+	}
+	if stream, ok := rows.Rows.(*streamedRows); ok {
+		stream.pinned = rows.Pinned
+		p.run.execution = stream.run.execution
 	}
 }
 
@@ -129,7 +136,7 @@ func (p *portal) Materialize(ctx context.Context, settings *stmt.Settings) (err 
 // BufferBefore implements portals.Run.
 func (p *portal) BufferBefore(ctx context.Context, writes *plan.Plan) error {
 	r := &p.run
-	readsLater := r.returnedRow && r.result != nil && r.plan != nil && r.plan.ReadsAfterFirstRow()
+	readsLater := r.returnedRow && r.result != nil && r.plan != nil && r.plan.ReadsAfterFirstRow() && !r.locksOnFetch()
 	_, buffered := r.result.(*bufferedResult)
 	if !readsLater || buffered || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
 		return nil

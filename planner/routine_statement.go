@@ -15,30 +15,52 @@ import (
 type routineStatements struct{ s *Session }
 
 // Run implements calls.Runner.
-func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, maxRows int64) (*routine.Result, error) {
+func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, demand calls.Demand) (*routine.Result, error) {
 	s := x.s
-	r := &statementRun{s: s, st: st, nonAtomic: nonAtomic}
+	r := &statementRun{s: s, st: st, nonAtomic: nonAtomic, streams: st.Cursor || demand.Loop}
+	streamed := false
 	defer func() {
 		s.contacted.add(r.execution)
-		r.close()
+		if !streamed {
+			r.close()
+		}
 		s.frame.Effects.Merge(&r.effects)
 	}()
 	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
-	result := &routine.Result{Rows: &portals.StaticResult{}}
+	result := &routine.Result{}
+	var err error
+	if streamed = r.locksOnFetch(); streamed {
+		result.Rows = s.streamRows(r, demand.Loop)
+	} else if result.Rows, err = r.bufferForRoutine(ctx, demand.MaxRows); err != nil {
+		return nil, err
+	}
+	if st.Cursor && r.columns != nil {
+		result.Rows = &portals.CursorRows{Rows: result.Rows, Text: st.Text, Plan: r.plan, Columns: r.columns, OpenedAt: r.openedAt}
+	}
+	result.Columns = calls.RowTypeOf(r.columns)
+	if r.plan != nil {
+		result.Outputs = r.plan.OutputArgs
+		result.IsSuffix = r.plan.ReturnsSuffix
+		result.Domains = r.plan.Domains
+	}
+	result.Tag, result.RowCount = calls.SplitTag(r.result.Tag(r.rowCount), r.rowCount)
+	return result, nil
+}
+
+// bufferForRoutine runs the statement to its end and returns its rows. If maxRows is positive, a query ends after that many rows.
+func (r *statementRun) bufferForRoutine(ctx context.Context, maxRows int64) (routine.Rows, error) {
+	var result routine.Rows = &portals.StaticResult{}
 	var rows *stmt.RowBuffer
 	if r.columns != nil {
-		rows = stmt.NewRowBuffer(ctx, s.settings.Derived.Execution)
-		result.Rows = rows
-		if st.Cursor {
-			result.Rows = &portals.CursorRows{RowBuffer: rows, Text: st.Text, Plan: r.plan, Columns: r.columns, OpenedAt: r.openedAt}
-		}
+		rows = stmt.NewRowBuffer(ctx, r.s.settings.Derived.Execution)
+		result = rows
 	}
 	for maxRows <= 0 || r.rowCount < maxRows || r.plan == nil || !r.plan.ReadOnly {
 		row, ok, err := r.next(ctx)
 		if ok && rows != nil {
-			if !st.Cursor { // a cursor's rows have extra key columns at the end
+			if !r.st.Cursor { // a cursor's rows have extra key columns at the end
 				row = row[:len(r.columns)]
 			}
 			err = rows.Add(ctx, row)
@@ -51,19 +73,15 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 			break
 		}
 	}
-	result.Columns = calls.RowTypeOf(r.columns)
-	if r.plan != nil {
-		result.Outputs = r.plan.OutputArgs
-		result.IsSuffix = r.plan.ReturnsSuffix
-		result.Domains = r.plan.Domains
-	}
-	result.Tag, result.RowCount = calls.SplitTag(r.result.Tag(r.rowCount), r.rowCount)
 	return result, nil
 }
 
 // EndTransaction implements calls.Runner.
 func (x routineStatements) EndTransaction(ctx context.Context, commit, chain bool) (err error) {
 	s := x.s
+	if err := s.bufferPinnedStreams(ctx); err != nil {
+		return err
+	}
 	if commit {
 		// No exception block is active, so an error reaches the client's statement. That statement still has its
 		// transaction block, and can be restarted.

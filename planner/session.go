@@ -56,6 +56,7 @@ type Session struct {
 	statements prepared.Set
 	portals    portals.Set
 	routines   calls.Stack
+	streams    []*streamedRows // those that are open
 
 	advisory    sessionobj.AdvisoryLocks
 	channels    sessionobj.Channels

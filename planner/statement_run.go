@@ -1,8 +1,10 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
@@ -53,6 +55,7 @@ type statementRun struct {
 	ownsTxn     bool                 // the session's transaction belongs to this statement alone; see chooseTransaction
 	nonAtomic   bool                 // a routine that may end the transaction runs the statement directly
 	hasRowLimit bool                 // see stmt.Settings.HasRowLimit
+	streams     bool                 // the statement is the query of a routine's cursor or loop; see streamedRows
 	replayed    bool                 // this run is part of a transaction replay
 	checksum    txnblock.RowChecksum // covers the returned rows if joined is true
 
@@ -219,6 +222,12 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if r.hasRowLimit && p.ReadOnly {
 		settings.edit().HasRowLimit = true
 	}
+	if r.st.IsDeclared() || r.streams && !borrowsVariables(p) || r.hasRowLimit && s.tx.Explicit() {
+		if stage := p.FetchLockStage(); stage != nil {
+			settings.edit().Cursor = true
+			settings.edit().FetchLocks = stage
+		}
+	}
 	if r.st.Cursor {
 		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
@@ -329,6 +338,16 @@ func (r *statementRun) replayAfterConflict(ctx context.Context, err error) error
 	return r.s.replay(ctx, &r.retries, err)
 }
 
+// locksOnFetch reports whether the statement locks each row when it is fetched.
+func (r *statementRun) locksOnFetch() bool { return r.execution != nil && r.execution.LocksOnFetch() }
+
+// expectRows promises that the next n rows will be fetched.
+func (r *statementRun) expectRows(n int64) {
+	if r.execution != nil {
+		r.execution.ExpectRows(n)
+	}
+}
+
 // peek computes the first row and saves it for next.
 func (r *statementRun) peek(ctx context.Context) (err error) {
 	r.peekedRow, r.peekedOK, err = r.pull(ctx)
@@ -415,6 +434,7 @@ func (r *statementRun) drain(ctx context.Context, limit int64, sink session.RowS
 		if limit > 0 && n == limit && r.columns != nil {
 			return session.Completion{Suspended: true}, nil
 		}
+		r.expectRows(cmp.Or(limit, math.MaxInt64) - n)
 		row, ok, err := r.next(ctx)
 		if err != nil {
 			return session.Completion{}, err

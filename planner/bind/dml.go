@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/checked"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -47,9 +48,33 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	if b.config.Cursor {
 		root.Positions = sel.addCursorKeys(q.logical)
 	}
+	if err := b.limitForRoutine(s, q.logical); err != nil {
+		return nil, err
+	}
 	isSuffix := b.exprs.avoidArrayCopies(s, q.logical)
 	b.builder.deferPlanning(&root.Stage, q.logical)
 	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Domains: q.domains, ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
+}
+
+// limitForRoutine limits a query to the rows that its routine will read, if computing a row has an effect. SELECT INTO then
+// locks only one row.
+func (b *dmlBinder) limitForRoutine(s *ast.Select, q *logical.Select) (err error) {
+	scope := b.config.Routine
+	if scope == nil || scope.MaxRows == 0 || q.From == nil || s.WithTies || !b.optimizer.HasEffect(q) {
+		return nil
+	}
+	limit := plan.Limit{Count: expr.NewConst(datum.NewInt(scope.MaxRows), datum.Int8)}
+	if q.Limit != nil {
+		limit.Offset = q.Limit.Offset
+		if q.Limit.Count != nil {
+			limit.Count, err = expr.NewMinMax(nil, false, q.Limit.Count, limit.Count)
+		}
+	}
+	if err == nil {
+		limit.Count, err = expr.Fold(limit.Count)
+	}
+	q.Limit = &limit
+	return err
 }
 
 // returning binds a RETURNING list. The returned columns are nil if the list is empty.

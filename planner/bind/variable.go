@@ -29,6 +29,7 @@ type RoutineScope struct {
 	IsExpression bool
 	// SuffixOf, if not nil, is the slot that was passed to routine.Host.EvaluateSuffix.
 	SuffixOf *int
+	MaxRows  int64 // see routine.Statement.MaxRows
 	// ValidateOnly is true if the routine is being created, so that the plan will not be executed.
 	ValidateOnly bool
 

@@ -26,9 +26,9 @@ import (
 
 // Runner executes statements in the session's transaction.
 type Runner interface {
-	// Run executes a statement and buffers its rows. If maxRows is positive, a query ends after that many rows. If nonAtomic is
+	// Run executes a statement. It buffers the rows, unless they are locked as a cursor or a loop fetches them. If nonAtomic is
 	// true, a CALL or DO may end the transaction.
-	Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, maxRows int64) (*routine.Result, error)
+	Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, demand Demand) (*routine.Result, error)
 	// RollbackTo executes ROLLBACK TO.
 	RollbackTo(name string) error
 	// ReleaseSavepoint executes RELEASE.

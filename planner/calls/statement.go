@@ -61,7 +61,7 @@ func (h *routineHost) evaluate(ctx context.Context, src *routine.Statement, vars
 		d, err := h.stack.evaluate(ctx, x, params)
 		return routine.ValueOf(d, x.Type()).WithDomain(domain), st.Plan.ReturnsSuffix, err
 	}
-	result, err := h.run(ctx, st, scope, 2)
+	result, err := h.run(ctx, st, scope, Demand{MaxRows: 2})
 	if err != nil {
 		return v, false, err
 	}
@@ -108,7 +108,7 @@ func (h *routineHost) Execute(ctx context.Context, src *routine.Statement, vars 
 	if err != nil {
 		return nil, h.note(inQuery(err, "", src.SQL))
 	}
-	result, err := h.run(ctx, st, scope, src.MaxRows)
+	result, err := h.run(ctx, st, scope, Demand{MaxRows: src.MaxRows, Loop: src.Loop})
 	return result, h.note(inQuery(err, "", src.SQL))
 }
 
@@ -133,7 +133,7 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 	result := &routine.Result{Rows: &portals.StaticResult{}}
 	for _, st := range statements {
 		result.Close()
-		if result, err = h.run(ctx, st, scope, src.MaxRows); err != nil {
+		if result, err = h.run(ctx, st, scope, Demand{MaxRows: src.MaxRows, Loop: src.Loop}); err != nil {
 			return nil, inQuery(err, "", st.Text)
 		}
 	}
@@ -141,7 +141,7 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 }
 
 func (h *routineHost) scope(src *routine.Statement, vars routine.Variables) *bind.RoutineScope {
-	return &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored, Trigger: h.trigger, Collation: h.collation}
+	return &bind.RoutineScope{Variables: vars, Conflict: src.Conflict, Stored: src.Stored, Trigger: h.trigger, Collation: h.collation, MaxRows: src.MaxRows}
 }
 
 // parseNested parses a statement of a routine, and rejects the statements that a routine cannot run.
@@ -240,15 +240,21 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 	return cached.Statement, nil
 }
 
-// run executes a statement and buffers its rows. If maxRows is positive, a query ends after that many rows.
-func (h *routineHost) run(ctx context.Context, original *prepared.Statement, scope *bind.RoutineScope, maxRows int64) (*routine.Result, error) {
+// Demand says how many of a statement's rows a routine will read. The fields are those of routine.Statement.
+type Demand struct {
+	MaxRows int64
+	Loop    bool
+}
+
+// run executes a statement.
+func (h *routineHost) run(ctx context.Context, original *prepared.Statement, scope *bind.RoutineScope, demand Demand) (*routine.Result, error) {
 	if what := topLevelCommand(original.Tree); what != "" {
 		return nil, pgerror.New(pgerror.ActiveSQLTransaction, "%s cannot be executed from a function", what)
 	}
 	h.steps.Yield()
 	st := *original // a recursive call may replan the original
 	st.Scope = scopeFor(st.Tree, scope)
-	return h.stack.Runner.Run(ctx, &st, h.nonAtomic && len(h.stack.Tx.Savepoints) == 0, maxRows)
+	return h.stack.Runner.Run(ctx, &st, h.nonAtomic && len(h.stack.Tx.Savepoints) == 0, demand)
 }
 
 // RowTypeOf converts result columns. It returns nil for nil.

@@ -283,6 +283,13 @@ func (e *Execution) Tag(rows int64) string {
 	return e.st.Plan.Tag
 }
 
+// LocksOnFetch reports whether the query has found its rows, and locks each one in Next. Later writes of the transaction cannot
+// add rows to its result.
+func (e *Execution) LocksOnFetch() bool { return e.writer.Scanner.LocksOnFetch() }
+
+// ExpectRows promises that the next n rows will be fetched. If LocksOnFetch is true, they are then locked together.
+func (e *Execution) ExpectRows(n int64) { e.writer.Scanner.ExpectRows(n) }
+
 // Gather materializes a row stream of this execution, spilling to disk beyond work_mem. The result must be closed
 // before the execution is closed.
 func (e *Execution) Gather(ctx context.Context, rows operator.Rows) (operator.Rows, error) {

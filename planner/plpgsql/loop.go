@@ -116,6 +116,7 @@ func (p *parser) forLoop(label string) (string, operation) {
 	}
 	l.query = p.query("loop")
 	l.query.iterated = true
+	l.query.text.Loop = !l.query.dynamic
 	p.expect("loop")
 	l.loop, _ = p.loopBody(label, nil)
 	if l.query.dynamic {

@@ -148,7 +148,7 @@ func (f *frame) open(q *query) (*routine.Result, error) {
 			return nil, err
 		}
 	}
-	return f.executeSQL(&routine.Statement{SQL: text, Dynamic: true, Cursor: q.cursor}, values, q.context(quotedContext("SQL statement", text)))
+	return f.executeSQL(&routine.Statement{SQL: text, Dynamic: true, Cursor: q.cursor, Loop: q.iterated && !q.cursor}, values, q.context(quotedContext("SQL statement", text)))
 }
 
 // context returns the CONTEXT line for the errors of the query, given the usual one.

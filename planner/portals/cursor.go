@@ -175,6 +175,7 @@ func (f *fetchResult) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if p.Done {
 		return nil, false, nil
 	}
+	p.Run.ExpectRows(f.remaining)
 	row, ok, err := p.Run.Next(ctx)
 	if err != nil || !ok {
 		p.Done = true

@@ -47,6 +47,8 @@ type Run interface {
 	Start(ctx context.Context) error
 	// Adopt takes the place of Start for a query that has already run.
 	Adopt(rows *CursorRows)
+	// ExpectRows promises that the next n rows will be fetched.
+	ExpectRows(n int64)
 	// Position describes how far the statement has got.
 	Position() Position
 	// Materialize stores the remaining rows and ends the execution.

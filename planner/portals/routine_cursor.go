@@ -6,7 +6,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/prepared"
@@ -14,16 +13,17 @@ import (
 	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
-// A cursor that a routine opens is an ordinary portal whose rows are already computed. Like DECLARE and FETCH, using
-// it rules out a replay of the transaction.
+// A cursor that a routine opens is an ordinary portal whose rows are already computed, or at least found if it locks them
+// on fetch. Like DECLARE and FETCH, using it rules out a replay of the transaction.
 
 // CursorRows is the result of a routine's query that is about to become a cursor.
 type CursorRows struct {
-	*stmt.RowBuffer
+	routine.Rows
 	Text     string
 	Plan     *plan.Plan // nil for a utility statement
 	Columns  []session.Column
 	OpenedAt keyhistory.Mark
+	Pinned   bool // see routine.Cursor; set by OpenCursor
 }
 
 // OpenCursor opens a routine's cursor and returns its name. It takes over rows, even if it fails.
@@ -34,7 +34,7 @@ func (set *Set) OpenCursor(ctx context.Context, c routine.Cursor, rows *CursorRo
 		return "", err
 	}
 	p.Begun = true
-	p.pinned = c.Pinned
+	p.pinned, rows.Pinned = c.Pinned, c.Pinned
 	p.Description.Columns = rows.Columns
 	p.Description.Formats = nil
 	p.Run.Adopt(rows)

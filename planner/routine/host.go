@@ -73,6 +73,8 @@ type Statement struct {
 	Dynamic bool
 	// Cursor marks the query of a cursor.
 	Cursor bool
+	// Loop marks the query of a loop, which may end before the last row. Result.RowCount need not be set for it, or for a cursor.
+	Loop bool
 	// MaxRows, if positive, lets a query end after that many rows. A statement that writes still runs to completion.
 	MaxRows int64
 	// Conflict decides what a name means if it matches both a variable and a column.

@@ -36,6 +36,9 @@ type Runtime struct {
 	Plan *plan.Plan
 	// Rules says which optimizations the operators may use.
 	Rules rule.Set
+	// SortedBySource, if not nil, is a stage whose source has sorted the rows, and must not be read ahead. The source sets it
+	// while it is opened.
+	SortedBySource *plan.Sort
 	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
 	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 
@@ -124,6 +127,9 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 			return nil, err
 		}
 		input, err := r.Open(s.Input)
+		if r.SortedBySource == s {
+			return input, err
+		}
 		return r.bySegment(input, s.Order[:s.Presorted], func(rows Rows) Rows { return r.Sort(rows, s.Order, first) }), err
 	case *plan.Limit:
 		offset, count, err := s.Rows(r.Env)

@@ -41,7 +41,7 @@ func (sc *Scanner) locksLater(s *plan.LockRows) bool {
 }
 
 // BeginLocking calls begin, which executes or opens a statement that has a LockRows stage, inside a transaction. All of the
-// statement's locks are held when it returns.
+// statement's locks are held when it returns, unless it takes them on fetch.
 func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context) error) error {
 	return sc.Tx.AttemptLocking(ctx, sc.Stats, func() (txn.Retry, error) {
 		err := begin(ctx)
@@ -58,7 +58,7 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 	})
 }
 
-// openLockRows locks and materializes all rows of a LockRows stage.
+// openLockRows locks and materializes all rows of a LockRows stage, unless it takes its locks on fetch.
 func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if !sc.locksLater(s) {
 		return sc.Run.Open(s.Input)
@@ -74,7 +74,13 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	kept, err := sc.Run.Materialize(ctx, &rowLocker{sc: sc, plan: s, input: input, needed: needed, memory: sc.Run.Memory("FOR UPDATE")})
+	locker := &rowLocker{sc: sc, plan: s, input: input, needed: needed, memory: sc.Run.Memory("FOR UPDATE")}
+	var kept operator.Rows
+	if sc.Settings.FetchLocks == s {
+		kept, err = sc.lockRowsOnFetch(ctx, locker)
+	} else {
+		kept, err = sc.Run.Materialize(ctx, locker)
+	}
 	if err != nil {
 		return nil, sc.recordProvisionalReads(ctx, err)
 	}
@@ -129,6 +135,9 @@ type rowLocker struct {
 	batch   []joinedRow
 	memory  operator.Memory // memory of batch
 	changed *catalog.Table  // table of a changed row; the statement restarts after locking the rest
+	// onFetch means that the rows are locked as they are fetched. The statement cannot restart then. It has SKIP LOCKED, so it
+	// skips a changed row, as it would have done a moment earlier, while the writer held the lock.
+	onFetch bool
 }
 
 // joinedRow is a row of a join, with one object id per table.
@@ -172,6 +181,9 @@ func (r *rowLocker) Close() {
 func (r *rowLocker) read(ctx context.Context) error {
 	r.memory.Release()
 	for total := int64(0); !fillsLockBatch(r.sc.Tx, len(r.batch), total) && int64(len(r.batch)) != r.needed; {
+		if r.onFetch && len(r.batch) == r.sc.fetchBatchRows() {
+			break
+		}
 		values, ok, err := r.input.Next(ctx)
 		if r.ended = !ok; r.ended {
 			return err
@@ -308,7 +320,7 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 			return interrupt.Cause(ctx, err)
 		}
 		if _, own := sc.Tx.ReadWriteSet().OwnWrite(row.ids[table]); !own && !bytes.Equal(was, is) {
-			if sc.Tx.BelowSerializable() && s.Lock.SkipsChanged {
+			if r.onFetch || sc.Tx.BelowSerializable() && s.Lock.SkipsChanged {
 				continue
 			}
 			r.changed = s.Table

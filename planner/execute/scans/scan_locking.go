@@ -22,7 +22,7 @@ import (
 )
 
 // lockingScan implements SELECT ... FOR UPDATE and FOR SHARE on one table. It locks the rows of a scan and returns
-// their state under the lock. All the work happens on the first call of Next.
+// their state under the lock. All the work happens on the first call of Next, except for a cursor (see fetchLocker).
 //
 // Objects addressed by key are locked in order, and only as many as a LIMIT needs. Key ranges are searched first
 // and the matching objects are locked. The search is repeated until it finds only locked objects, and then the
@@ -76,6 +76,9 @@ func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []
 	}
 	if objects.Spans != nil {
 		r.read.Lookup = sc.ResolveLookup(s.Access)
+	}
+	if sc.locksOnFetch(s) {
+		return r, r.openFetchLocker(sc.Run.Context())
 	}
 	return r, nil
 }
@@ -258,7 +261,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 			return err
 		}
 	}
-	if len(found) < len(list) && !r.s.Lock.SkipsLocked() {
+	if len(found) < len(list) && !r.s.Lock.SkipsLocked() && !r.sc.locksOnFetch(r.s) {
 		if err := r.sc.RestartIfRekeyed(ctx, r.s.Access, r.named); err != nil {
 			return err
 		}

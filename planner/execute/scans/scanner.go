@@ -37,6 +37,7 @@ type scanState struct {
 
 	attempt localAttempt
 	direct  directRows // see TryDirect
+	fetch   fetchLocks
 	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
 	snapshotRevisions map[object.ID]object.Revision
 
@@ -156,7 +157,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 		table, objects = sc.inLocalCopy(table, objects)
 	}
 	named := objects.IDs
-	if from != nil || s.Joined != nil || provisional || locks && s.Order != nil {
+	if from != nil || s.Joined != nil || provisional || locks && (s.Order != nil || sc.locksOnFetch(s) && sc.sortBeforeLocks() != nil) {
 		objects = sc.idsAsRanges(table, objects)
 	}
 	read := command.Read{

@@ -63,6 +63,9 @@ func (st *Statement) ComputeLazyParams(p *plan.PushdownExpr) error {
 	return nil
 }
 
+// FreezeLazyParams keeps the lazy parameters that are known from being computed again after a change of a setting.
+func (st *Statement) FreezeLazyParams() { st.frozenParams = true }
+
 // readLazyParam implements expr.Env.LazyParam.
 func (st *Statement) readLazyParam(index int) (datum.Datum, error) {
 	i := index - st.Plan.FirstLazyParam
@@ -85,7 +88,7 @@ func (st *Statement) computeLazyParam(i int) (*lazyParam, error) {
 		st.lazyParams = make([]lazyParam, len(st.Plan.LazyParams))
 	}
 	param, x := &st.lazyParams[i], st.Plan.LazyParams[i]
-	if param.computed && param.settingsVersion == st.settingsVersion() {
+	if param.computed && (st.frozenParams || param.settingsVersion == st.settingsVersion()) {
 		return param, nil
 	}
 	value, err := st.Run.EvalAndKeep(x)

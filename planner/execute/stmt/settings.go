@@ -75,6 +75,9 @@ type Settings struct {
 	SnapshotAtStart bool
 	// Cursor is true if the statement belongs to a cursor. No row is then computed or locked before it is fetched.
 	Cursor bool
+	// FetchLocks is the result of plan.Plan.FetchLockStage if the consumer may not fetch all rows, and otherwise nil. It
+	// requires Cursor.
+	FetchLocks plan.Stage
 	// HasRowLimit is true if the client has asked for only the first rows of a query. It may never fetch the others.
 	HasRowLimit bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.

@@ -77,6 +77,7 @@ type Statement struct {
 	recording    *recording.Transaction // nil unless the statement is its own transaction and is sampled or traced
 	queues       *queue.Store           // nil until Queues is called
 	lazyParams   []lazyParam            // nil until one is needed
+	frozenParams bool                   // see FreezeLazyParams
 	failedParams []lazyParam            // each failure of a lazy parameter, even if it was computed again
 	ownStats     routing.Stats
 	ownLocality  txn.Locality // used only outside a transaction

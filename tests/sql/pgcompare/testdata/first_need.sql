@@ -119,3 +119,9 @@ SELECT fn_explain(s) FROM unnest(ARRAY[
   'SELECT * FROM fn_shelf WHERE id = (SELECT id FROM fn_shelf)',
   'SELECT * FROM fn_shelf WHERE size = (SELECT fn_count()) LIMIT (SELECT fn_count())']) s;
 SELECT (SELECT n FROM fn_calls), nextval('fn_seq'), (SELECT count(*) FROM fn_none), (SELECT count(*) FROM fn_stock);
+-- SELECT INTO, and an SQL function that returns one value, compute only the row that they read.
+CREATE FUNCTION fn_first() RETURNS int LANGUAGE sql AS 'SELECT fn_count() FROM fn_stock ORDER BY id';
+SELECT fn_first();
+DO $$ DECLARE x int; BEGIN SELECT fn_count() INTO x FROM fn_stock; SELECT fn_count() INTO x FROM fn_stock LIMIT 0; END $$;
+DO $$ DECLARE x int; BEGIN SELECT id INTO STRICT x FROM fn_stock FOR UPDATE; END $$;
+SELECT n FROM fn_calls;

@@ -1,0 +1,162 @@
+package scans
+
+import (
+	"context"
+
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// The rows of a cursor are found when it is opened, and locked as they are fetched. A fetch reads the rows again under
+// their locks, and drops those that no longer match. Other statements of the transaction run between the fetches, so each fetch
+// releases only locks that it has taken itself.
+
+// fetchLocks is the state of a statement whose Settings.FetchLocks is set.
+type fetchLocks struct {
+	active   bool  // the stage has been opened, and takes its locks on fetch
+	expected int64 // see ExpectRows
+}
+
+// LocksOnFetch reports whether the statement has found its rows, and will lock each one when it is fetched.
+func (sc *Scanner) LocksOnFetch() bool { return sc.fetch.active }
+
+// ExpectRows promises that the next n rows will be fetched, so that they can be locked together.
+func (sc *Scanner) ExpectRows(n int64) { sc.fetch.expected = n }
+
+// fetchBatchRows returns the number of rows that a fetch may lock together.
+func (sc *Scanner) fetchBatchRows() int {
+	return int(max(1, min(sc.fetch.expected, int64(sc.Tx.Locks.BatchSize()))))
+}
+
+// locksOnFetch reports whether a scan takes its locks on fetch. A SERIALIZABLE scan that skips no row must search until it
+// holds all locks, before its key ranges enter the read set.
+func (sc *Scanner) locksOnFetch(s *plan.Scan) bool {
+	stage := sc.Settings.FetchLocks
+	if sort := sc.sortBeforeLocks(); sort != nil {
+		stage = sort.Input
+	}
+	return stage == s && sc.Tx != nil && (s.Lock.SkipsLocked() || !sc.Tx.ValidatesReads())
+}
+
+// sortBeforeLocks returns the stage that a scan must perform itself if it takes its locks on fetch, or nil.
+func (sc *Scanner) sortBeforeLocks() *plan.Sort {
+	sort, _ := sc.Settings.FetchLocks.(*plan.Sort)
+	return sort
+}
+
+// fetchLocker returns the rows of a lockingScan that takes its locks on fetch.
+type fetchLocker struct {
+	scan   *lockingScan
+	search *scanRows     // nil if the objects are addressed by key
+	found  operator.Rows // the rows of search, in the order of the result
+	next   lockCandidate // has an empty id after the last one
+}
+
+// openFetchLocker starts the search. Reading its first row fixes the state that it sees.
+func (r *lockingScan) openFetchLocker(ctx context.Context) (err error) {
+	if err := r.tx.CheckWritable(r.s.Table, "SELECT FOR UPDATE"); err != nil {
+		return err
+	}
+	f := &fetchLocker{scan: r}
+	if r.objects.Spans != nil {
+		if f.found, f.search, err = r.open(r.find, searchLimit{rows: -1}); err != nil {
+			return err
+		}
+		if sort := r.sc.sortBeforeLocks(); sort != nil {
+			r.sc.Run.SortedBySource = sort
+			if r.s.Order == nil {
+				f.found = r.sc.Run.Sort(f.found, sort.Order, -1)
+			}
+		} else if order := r.s.TableOrder; order != nil {
+			f.found = r.sc.Run.SortFirst(f.found, order.Keys, plan.TableOrderRows)
+		}
+	}
+	r.rows = f
+	r.writeSeq = r.tx.ReadWriteSet().WriteSeq()
+	r.sc.fetch.active = true
+	if err := f.advance(ctx); err != nil {
+		r.Close()
+		return err
+	}
+	return nil
+}
+
+// advance sets f.next.
+func (f *fetchLocker) advance(ctx context.Context) error {
+	r := f.scan
+	f.next = lockCandidate{}
+	if f.search == nil {
+		if ids := r.objects.IDs; len(ids) > 0 {
+			f.next.id, r.objects.IDs = ids[0], ids[1:]
+		}
+		return nil
+	}
+	row, ok, err := f.found.Next(ctx)
+	if err != nil {
+		return r.searchError(ctx, f.search, err)
+	}
+	if ok {
+		f.next, err = r.candidate(row)
+	}
+	return err
+}
+
+// Next implements operator.Rows.
+func (f *fetchLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for {
+		if row, ok, err := f.scan.result.batch.Next(ctx); ok || f.next.id == "" {
+			return row, ok, err
+		}
+		if err := f.lockBatch(ctx); err != nil {
+			return nil, false, err
+		}
+	}
+}
+
+// lockBatch replaces the scan's result by the next candidates that it can lock.
+func (f *fetchLocker) lockBatch(ctx context.Context) error {
+	r := f.scan
+	r.result.discard()
+	var list []lockCandidate
+	var bytes int64
+	for f.next.id != "" && len(list) < r.sc.fetchBatchRows() && !fillsLockBatch(r.tx, len(list), bytes) {
+		list = append(list, f.next)
+		bytes += operator.RowBytes(f.next.row)
+		if err := f.advance(ctx); err != nil {
+			return err
+		}
+	}
+	r.tx.Locks.RelyOn(r.s.Lock)
+	r.since = r.tx.Locks.Count()
+	if err := r.lockCandidates(ctx, list); err != nil {
+		return err
+	}
+	return r.trimLocks(ctx)
+}
+
+// Close implements operator.Rows.
+func (f *fetchLocker) Close() {
+	if f.search != nil {
+		f.found.Close()
+		f.search.Close()
+	}
+}
+
+// lockRowsOnFetch is openLockRows for a stage that takes its locks on fetch. It stores all rows of the input, so that no later
+// write of the transaction can affect the join, and no routine runs during a fetch.
+func (sc *Scanner) lockRowsOnFetch(ctx context.Context, locker *rowLocker) (_ operator.Rows, err error) {
+	if locker.input, err = sc.Run.Materialize(ctx, locker.input); err != nil {
+		return nil, err
+	}
+	for _, t := range locker.plan.Tables {
+		if err := sc.ComputeLazyParams(&t.Scan.Program); err != nil {
+			locker.Close()
+			return nil, err
+		}
+	}
+	sc.FreezeLazyParams()
+	sc.fetch.active = true
+	locker.onFetch = true
+	return locker, nil
+}

@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/sql/expr"
+)
+
+// FetchLockStage returns the stage that can lock the rows of a query as they are fetched: a *Scan, a *Sort of one, or a
+// *LockRows. The stages above it read nothing and call no routine. It returns nil if the query must take its locks together.
+//
+// A query with LIMIT is excluded, because it asks for a batch. So is a join that waits for its locks: it restarts if a row
+// has changed, which is impossible once a row has been fetched.
+func (p *Plan) FetchLockStage() Stage {
+	q, ok := p.Root.(*Query)
+	if !ok || p.HasModifyingCTE() {
+		return nil
+	}
+	readsOrCalls := func(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasRoutine(x) }
+	for stage := q.Stage; ; {
+		switch s := stage.(type) {
+		case *TrimColumns:
+			stage = s.Input
+			continue
+		case *Project:
+			if stage = s.Input; !slices.ContainsFunc(s.Exprs, readsOrCalls) {
+				continue
+			}
+		case *Scan:
+			if canLockOnFetch(s) {
+				return s
+			}
+		case *Sort:
+			if scan, ok := s.Input.(*Scan); ok && canLockOnFetch(scan) {
+				return s
+			}
+		case *LockRows:
+			if s.Limit == nil && s.SkipsLocked() {
+				return s
+			}
+		}
+		return nil
+	}
+}
+
+func canLockOnFetch(s *Scan) bool {
+	return s.Lock != nil && s.LockedBy == nil && s.Limit == nil && s.Goal == nil && !s.Access.byOneUniqueKey()
+}
