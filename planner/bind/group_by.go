@@ -324,7 +324,7 @@ func (r *groupByRewriter) ungroupedColumnError(c *expr.Column) error {
 	name := c.Name
 	for _, rel := range r.sel.from.scope.relations {
 		for _, col := range rel.columns {
-			if col.index == c.Index {
+			if col.index == c.Index && col.x == nil {
 				name = rel.name + "." + col.name
 			}
 		}

@@ -24,8 +24,15 @@ type outerRefs struct {
 	// query's parameters.
 	lateral bool
 	logical.Outer
-	byColumn, byParam map[int]*expr.Param
-	uses              int // number of outer references bound so far
+	known map[outerValue]*expr.Param
+	uses  int // number of outer references bound so far
+}
+
+// outerValue identifies the value that a subquery's parameter receives from the enclosing query.
+type outerValue struct {
+	isParam bool
+	index   int // of the enclosing query's column or parameter
+	field   int // the index of a field of the column, plus one; 0 for the whole value
 }
 
 // uses returns the number of outer references bound so far at this level.
@@ -97,33 +104,41 @@ func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error
 // capture rewrites x, an expression of the enclosing query, for use in a subquery. Each column or correlation
 // parameter in x becomes a parameter of the subquery, and is recorded in o.
 func (b *columnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
+	// A column of a function in FROM is a field of its result. The subquery receives only that field, because GROUP BY
+	// may list it without the others.
+	if field, ok := x.(*expr.Field); ok {
+		if row, ok := field.Row.(*expr.Column); ok {
+			o.uses++
+			return b.outerParam(o, outerValue{index: row.Index, field: field.Index + 1}, field), nil
+		}
+	}
 	return expr.RewriteInterruptible(b.ctx, x, func(n expr.Expr) (expr.Expr, error) {
 		switch n := n.(type) {
 		case *expr.Column:
 			o.uses++
-			return b.outerParam(o, &o.byColumn, n.Index, n), nil
+			return b.outerParam(o, outerValue{index: n.Index}, n), nil
 		case *expr.Param:
 			if !n.Outer {
 				break
 			}
 			o.uses++
 			if !o.lateral {
-				return b.outerParam(o, &o.byParam, n.Index, n), nil
+				return b.outerParam(o, outerValue{isParam: true, index: n.Index}, n), nil
 			}
 		}
 		return n, nil
 	})
 }
 
-func (b *columnBinder) outerParam(o *outerRefs, known *map[int]*expr.Param, index int, x expr.Expr) expr.Expr {
-	if p := (*known)[index]; p != nil {
+func (b *columnBinder) outerParam(o *outerRefs, value outerValue, x expr.Expr) expr.Expr {
+	if p := o.known[value]; p != nil {
 		return p
 	}
 	p := b.optimizer.NewOuterParam(x.Type())
-	if *known == nil {
-		*known = map[int]*expr.Param{}
+	if o.known == nil {
+		o.known = map[outerValue]*expr.Param{}
 	}
-	(*known)[index] = p
+	o.known[value] = p
 	o.Params, o.Args = append(o.Params, p), append(o.Args, x)
 	return p
 }
@@ -160,9 +175,7 @@ func (s *Scope) truncateOuterParams(counts []int) {
 	for _, n := range counts {
 		o := s.level.refs
 		for _, p := range o.Params[n:] {
-			gone := func(_ int, known *expr.Param) bool { return known == p }
-			maps.DeleteFunc(o.byColumn, gone)
-			maps.DeleteFunc(o.byParam, gone)
+			maps.DeleteFunc(o.known, func(_ outerValue, known *expr.Param) bool { return known == p })
 		}
 		o.Params, o.Args = o.Params[:n:n], o.Args[:n:n]
 		s = s.outer()

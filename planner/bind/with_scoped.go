@@ -26,7 +26,7 @@ func (b *cteBinder) referenceScoped(q *withQuery, f *fromClause) {
 	written := (&Scope{level: q.level}).outer()
 	for s := f.scope; s.outer() != nil && s.outer() != written; s = s.outer() {
 		if refs := s.level.refs; refs != nil && !refs.lateral {
-			b.queries.columns.outerParam(refs, &refs.byParam, noParam, expr.NewBool(true))
+			b.queries.columns.outerParam(refs, outerValue{isParam: true, index: noParam}, expr.NewBool(true))
 			b.rebinds++
 		}
 	}
