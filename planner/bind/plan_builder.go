@@ -149,7 +149,7 @@ func (b *planBuilder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr
 		return expr.NewParam(b.firstLazyParam+i, part.Type()), b.budget.Interrupted()
 	})
 	if err == nil && expr.HasSubquery(e) {
-		err = pgerror.NotSupported("a subquery that depends on the row, in a statement that changes data")
+		err = pgerror.New(pgerror.InternalError, "a correlated subquery was pushed down")
 	}
 	return e, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -33,7 +34,8 @@ type rowSecurityBinder struct {
 	filtersOnCoordinator bool
 	// dependsOnOwner is true if row-level security was evaluated for a view's owner. The owner can change, so the
 	// plan must not be cached.
-	dependsOnOwner bool
+	dependsOnOwner   bool
+	filterSubqueries map[*logical.Table]subqueryRange // see noteSubqueries
 
 	tenantGroupsName string                  // the result of tenantGroups
 	hasTenants       map[*catalog.Table]bool // the results of relativesHaveTenants, by the root of the tree
@@ -76,6 +78,19 @@ func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, e
 	}
 	b.rowsHidden[t.OID] = true
 	return actor, nil
+}
+
+// subqueryRange holds the subqueries with numbers in [from, to).
+type subqueryRange struct{ from, to int }
+
+// noteSubqueries records the subqueries in the filter of t, and returns those of the filter that it had before.
+func (b *rowSecurityBinder) noteSubqueries(t *logical.Table, subqueries subqueryRange) (replaced subqueryRange) {
+	if b.filterSubqueries == nil {
+		b.filterSubqueries = map[*logical.Table]subqueryRange{}
+	}
+	replaced = b.filterSubqueries[t]
+	b.filterSubqueries[t] = subqueries
+	return replaced
 }
 
 // checksRepeatFilter reports whether each UPDATE policy that applies to the statement has the same condition for new rows as for

@@ -131,12 +131,17 @@ func (b *queryBinder) expansionOf(r *logical.Subquery) *expansion {
 }
 
 // secure sets the row security filter of t. That of an expansion leaves out the tenant, because each subtable has its own
-// condition for it.
+// condition for it. A locking clause replaces the filter.
 func (b *queryBinder) secure(t *logical.Table, commands ...catalog.RowSecurityCommand) (err error) {
+	first := b.optimizer.SubqueryCount()
 	if slices.ContainsFunc(b.expansions, func(x *expansion) bool { return x.named == t }) {
 		t.RowSecurityFilter, err = b.security.policyFilter(t.Table, commands...)
 	} else {
 		t.RowSecurityFilter, err = b.security.visibilityCondition(t.Table, commands...)
+	}
+	if end := b.optimizer.SubqueryCount(); end > first {
+		replaced := b.security.noteSubqueries(t, subqueryRange{first, end})
+		b.optimizer.DiscardSubqueries(replaced.from, replaced.to)
 	}
 	return err
 }

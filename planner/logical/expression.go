@@ -22,6 +22,6 @@ type SubqueryExpr struct {
 	Repeated bool
 	// KeepsLast has the same meaning as in plan.Subquery.
 	KeepsLast bool
-	// Joined means that the optimizer has turned the subquery into a join, so the expression no longer exists.
+	// Joined means that the expression no longer exists, usually because the optimizer has turned the subquery into a join.
 	Joined bool
 }

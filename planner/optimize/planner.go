@@ -116,6 +116,13 @@ func (p *Planner) SubqueryCount() int { return len(p.subqueries) }
 // to the discarded subqueries.
 func (p *Planner) TruncateSubqueries(but int) { p.subqueries = p.subqueries[:but] }
 
+// DiscardSubqueries keeps the subqueries with numbers in [from, to) out of the plan. Nothing may refer to them.
+func (p *Planner) DiscardSubqueries(from, to int) {
+	for _, e := range p.subqueries[from:to] {
+		e.Joined = true
+	}
+}
+
 // Finish plans the subqueries in expressions and stores them in out. All parameters of the plan except the outer
 // ones must already exist.
 func (p *Planner) Finish(out *plan.Plan) error {

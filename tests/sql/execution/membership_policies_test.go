@@ -2,6 +2,7 @@ package execution
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
@@ -125,6 +126,9 @@ func testMembershipPolicyLocks(t *testing.T) {
 			t.Errorf("%s: locked the tasks %q, want 207", sql, got)
 		}
 		s.exec("ROLLBACK")
+	}
+	if plan := s.exec("SET ROLE u7; EXPLAIN SELECT FROM task FOR UPDATE"); strings.Count(plan, "on member") != 1 {
+		t.Errorf("want one scan of member, although the policy applies to two commands: %s", plan)
 	}
 }
 
