@@ -92,6 +92,7 @@ func (st *Statement) computeLazyParam(i int) (*lazyParam, error) {
 		return param, nil
 	}
 	value, err := st.Run.EvalAndKeep(x)
+	err = st.keptError(err) // the subquery's scans may have read the placeholder of another parameter
 	if err != nil && (!operator.DependsOnValues(err) || st.Tx.Err() != nil) {
 		return nil, err
 	}

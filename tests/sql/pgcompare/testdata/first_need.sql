@@ -106,6 +106,10 @@ RESET ROLE;
 DROP POLICY fn_barred ON fn_stock;
 REVOKE ALL ON fn_stock, fn_shelf FROM fn_clerk;
 DROP ROLE fn_clerk;
+-- The error of a nested subquery is kept by each subquery that encloses it.
+UPDATE fn_stock SET shelf = (SELECT max(id) FROM fn_shelf WHERE size = (SELECT id FROM fn_stock));
+DELETE FROM fn_stock RETURNING (SELECT max(id) FROM fn_shelf WHERE size = (SELECT max(id) FROM fn_stock WHERE shelf = (SELECT id FROM fn_stock)));
+UPDATE fn_stock SET shelf = (SELECT max(id) FROM fn_shelf WHERE size = (SELECT id FROM fn_stock)) WHERE id < 0;
 -- EXPLAIN evaluates nothing.
 CREATE SEQUENCE fn_seq;
 CREATE FUNCTION fn_explain(statement text) RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN EXECUTE 'EXPLAIN ' || statement; RETURN true; END $$;
