@@ -39,6 +39,9 @@ type ClauseContext struct {
 	// Sequences, if not nil, collects the string literals that name sequences in calls of nextval and related
 	// functions.
 	Sequences *[]*ast.Literal
+	// selectsRows means that the clause may supply the keys of a scan. Its subqueries count as having no effect until
+	// optimize.Planner.AllowEffectsInKeys has seen the table that they apply to.
+	selectsRows bool
 	// prefersArrays binds IN, ANY and ALL with an uncorrelated subquery as a comparison with an array, which partitions can
 	// evaluate.
 	prefersArrays bool
@@ -352,8 +355,8 @@ func (b *ExprBinder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.
 	if pe := pgerror.As(err); pe != nil {
 		pe.At(startPosition(e))
 	}
-	if err == nil && (what == "WHERE" || what == "JOIN/ON" || what == "POLICY") {
-		return b.allowEarlyKeys(boolean, p.Scope)
+	if err == nil && p.selectsRows {
+		return expr.IgnoreSubqueryEffects(b.ctx, boolean)
 	}
 	return boolean, err
 }

@@ -52,7 +52,7 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	switch {
 	case e.On != nil:
 		on := &Scope{relations: f.scope.relations[first:], level: f.scope.level}
-		out.On, err = b.exprs.Condition(e.On, "JOIN/ON", &ClauseContext{Name: "JOIN conditions", Scope: on})
+		out.On, err = b.exprs.Condition(e.On, "JOIN/ON", &ClauseContext{Name: "JOIN conditions", Scope: on, selectsRows: true})
 	case e.Natural || len(e.Using) > 0:
 		out.On, err = u.bind()
 	}

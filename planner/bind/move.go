@@ -65,7 +65,7 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 
 // moveCondition binds the WHERE clause of a MOVE.
 func (b *dmlBinder) moveCondition(where ast.Expr, sc *Scope) (expr.Expr, error) {
-	return b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, prefersArrays: true})
+	return b.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sc, selectsRows: true, prefersArrays: true})
 }
 
 // chooseMoveAccess makes m find the visible rows that satisfy where, which may be nil. If partitions cannot evaluate a

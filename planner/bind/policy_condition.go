@@ -25,6 +25,9 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	if err == nil {
 		x, err = b.folder.Fold(x)
 	}
+	if err == nil {
+		x, err = b.exprs.optimizer.AllowEffectsInKeys(x, t, 0)
+	}
 	if err != nil {
 		return nil, err
 	}

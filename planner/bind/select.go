@@ -229,7 +229,7 @@ func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLev
 		return err
 	}
 	if s.Where != nil {
-		if sel.where, err = b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope}); err != nil {
+		if sel.where, err = b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope, selectsRows: true}); err != nil {
 			return err
 		}
 	}

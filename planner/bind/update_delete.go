@@ -120,7 +120,7 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 			return err
 		}
 	} else if where != nil {
-		if m.where, err = m.binder.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: m.scope}); err != nil {
+		if m.where, err = m.binder.exprs.Condition(where, "WHERE", &ClauseContext{Name: "WHERE", Scope: m.scope, selectsRows: true}); err != nil {
 			return err
 		}
 	}
@@ -153,6 +153,9 @@ func (m *modifyBinder) plan(a *setClauseBinder) (*plan.Plan, error) {
 // passed as out and returns that node. Otherwise it returns a plan that finds the rows with a query.
 func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Expr) (root plan.Root, err error) {
 	if err := m.binder.exprs.markWrite(a.set, &m.where, m.project); err != nil {
+		return nil, err
+	}
+	if m.where, err = m.binder.optimizer.AllowEffectsInKeys(m.where, a.table, m.table.Base); err != nil {
 		return nil, err
 	}
 	volatile, err := a.generatedFromVolatile()

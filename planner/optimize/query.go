@@ -64,6 +64,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 	if tree, err = j.pushDown(top); err != nil {
 		return nil, err
 	}
+	if err := j.allowEffectsInKeys(); err != nil {
+		return nil, err
+	}
 	if err := j.markEmptyLeaves(tree, nil); err != nil {
 		return nil, err
 	}

@@ -26,9 +26,12 @@ func (p *Planner) noVolatileSubquery(x expr.Expr) bool {
 // HasEffect reports whether running q may write, lock rows or change the state of the session. The data-modifying WITH queries
 // that it references do not count, because they run in any case.
 func (p *Planner) HasEffect(q *logical.Select) bool {
-	s := p.volatileSearch()
-	s.effects = true
-	return s.query(q)
+	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.query(q)
+}
+
+// hasEffect is like HasEffect for the subqueries of x.
+func (p *Planner) hasEffect(x expr.Expr) bool {
+	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.subqueries(x)
 }
 
 // volatileSearch looks for a call of a volatile function. Its methods report whether they have found one.

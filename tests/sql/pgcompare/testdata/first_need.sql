@@ -33,6 +33,12 @@ SELECT id FROM fn_shelf WHERE id = (SELECT fn_count()) LIMIT 0;
 SELECT 1 UNION ALL SELECT id FROM fn_shelf WHERE id = (SELECT fn_count()) LIMIT 1;
 SELECT coalesce(label, (SELECT max(name) FROM fn_shelf WHERE id = (SELECT fn_count()))) FROM fn_stock ORDER BY id;
 SELECT v FROM fn_none WHERE v = (SELECT max(size) FROM fn_shelf WHERE id = (SELECT fn_count()));
+CREATE VIEW fn_nothing AS SELECT * FROM fn_none;
+SELECT * FROM fn_nothing WHERE v = (SELECT fn_count());
+SELECT * FROM (SELECT v FROM fn_none UNION ALL SELECT v FROM fn_nothing) u WHERE v = (SELECT fn_count());
+UPDATE fn_nothing SET v = 1 WHERE v = (SELECT fn_count());
+INSERT INTO fn_shelf VALUES (0, 'none', 1) ON CONFLICT (id) DO UPDATE SET size = 2 WHERE fn_shelf.id < (SELECT fn_count());
+DELETE FROM fn_shelf WHERE id = 0;
 WITH once AS (SELECT fn_count() AS n) SELECT v FROM fn_none WHERE v = (SELECT n FROM once);
 SELECT n FROM fn_calls;
 -- One that rows need runs once.
@@ -56,6 +62,7 @@ SELECT id FROM fn_none WHERE v = ANY (ARRAY(SELECT 1 / (size - size) FROM fn_she
 SELECT id FROM fn_stock WHERE shelf = ANY (ARRAY(SELECT 1 / (size - size) FROM fn_shelf));
 SELECT id FROM fn_stock WHERE label LIKE (SELECT name FROM fn_shelf);
 SELECT id FROM fn_stock WHERE (shelf = 1) = (SELECT id > 1 FROM fn_shelf);
+UPDATE fn_stock SET label = label RETURNING (SELECT max(id) FROM fn_shelf WHERE size = (SELECT id FROM fn_shelf));
 SELECT fn_fail() FROM fn_none;
 SELECT fn_fail() FROM fn_stock;
 SELECT CASE WHEN (SELECT count(*) FROM fn_shelf) = 0 THEN (SELECT id FROM fn_stock WHERE label = (SELECT name FROM fn_shelf)) END;
