@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/rule"
 	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/validate"
 )
 
 // Config holds the catalog, session state and callbacks that a statement is bound against.
@@ -124,6 +125,9 @@ func Statement(ctx context.Context, stmt ast.Statement, c Config) (*plan.Plan, e
 func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 	if err == nil {
 		err = b.finish(p)
+	}
+	if err == nil && rule.TestBuild() {
+		err = validate.Plan(b.Context, p)
 	}
 	b.Exprs.rowTypes.release()
 	if err != nil {

@@ -46,7 +46,7 @@ type WithScope struct {
 // ModifyingCTE is an INSERT, UPDATE or DELETE in a WITH clause. It produces the RETURNING rows and is always an
 // element of Plan.Shared.
 type ModifyingCTE struct {
-	Root    Root // *Insert or *ModifyRows
+	Root    Root // *Insert, *ModifyRows, or a *Query that computes the RETURNING list of an INSERT
 	Columns int
 }
 

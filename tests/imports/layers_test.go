@@ -19,7 +19,7 @@ var layers = map[string][][]string{
 		{"ast", "checked", "counters", "rule", "statistics", "subtable", "usage"},
 		{"dialect", "copydata"},
 		{"plan", "routine"},
-		{"logical", "pgcatalog", "plpgsql", "sqlroutine"},
+		{"logical", "pgcatalog", "plpgsql", "sqlroutine", "validate"},
 		{"optimize", "activity", "privileges", "settings", "status"},
 		{"bind", "plancache", "execute", "advisor"},
 		{"define", "deparse", "backups", "rewrite"},
