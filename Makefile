@@ -20,7 +20,7 @@ full:
 
 # Each of these stages is one command, so that a failure hides no other, and a run can be resumed.
 NIGHTLY_FAULTS = nightly-linearizability nightly-process-failures nightly-virtual-failures nightly-statements
-NIGHTLY_SQL = nightly-queries nightly-isolation nightly-messages
+NIGHTLY_SQL = nightly-queries nightly-rules nightly-isolation nightly-messages
 NIGHTLY_VARIANTS = nightly-corpus nightly-applications nightly-applications-single nightly-tokio nightly-scaling nightly-source-13 nightly-source-16
 NIGHTLY_MODELS = nightly-state nightly-checker nightly-simulation
 NIGHTLY = soak-virtual soak-processes $(NIGHTLY_FAULTS) $(NIGHTLY_SQL) $(NIGHTLY_VARIANTS) $(NIGHTLY_MODELS) nightly-race
@@ -140,6 +140,9 @@ nightly-sql: $(NIGHTLY_SQL)
 nightly-queries:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 90m -run '^TestRandom|^TestGenerated' \
 		-queries 40000 -agreeing 2000 -writes 10000 -generated 15000 -type-queries 5000
+
+nightly-rules:
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 120m -run '^TestRulesChangeNoResult$$' -rule-rounds 60
 
 nightly-isolation:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/isolation -- -timeout 60m -scenarios 2000

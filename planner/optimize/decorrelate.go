@@ -377,6 +377,7 @@ func (p *Planner) simplifyExists(q *logical.Select) *logical.Select {
 	if count, ok := x.(*expr.Const); err != nil || !ok || count.Value.IsNull() || count.Value.Int() < 1 {
 		return q
 	}
+	rule.SimplifyExists.Record()
 	any := *q
 	any.Limit, any.Order = nil, nil
 	return &any

@@ -16,7 +16,7 @@
 //	SET ssmr.distortion_seed = 7
 //
 // A seed other than 0 falsifies the optimizer's estimates (Set.Distort) and lowers thresholds (Threshold), so that small
-// tables get the plans of large ones. A test build also counts how often each rule has fired. tests/sql/rules compares the
+// tables get the plans of large ones. A test build also counts how often each rule has fired. TestRulesChangeNoResult compares the
 // results of statements under different sets, like the unoptimized-query oracle and costfuzz of CockroachDB.
 //
 // In other builds, only enable_hashjoin, enable_mergejoin, enable_nestloop and ssmr.direct_execution disable rules.

@@ -8,6 +8,8 @@ var gateTests = map[string][]string{
 		"TestMatchesPostgres", "TestSerializableMatchesPostgres", "TestPsqlCommands", "TestPLpgSQL", "TestTriggers",
 		"TestPrivileges", "TestRowSecurity", "TestTinyConfigurationSpills", "TestLargeWritesWithCachedLocationsOfAbsentRows",
 		"TestDomainsAreCheckedOnce", "TestStatementsAreClassified", "TestPlacesForCodeAreClassified",
+		"TestRulesChangeNoResult", "TestDisabledRulesReachRoutinesAndDelegates", "TestReleaseCannotDisableRules", "TestMinimalChoice",
+		"TestExpandShape",
 	},
 	"tests/sql/drivers": {
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",

@@ -336,7 +336,11 @@ func (g *generator) from(outer []genTable, depth int) (*sqlNode, []genTable) {
 		if kind != "CROSS JOIN" {
 			on := word("%s = %s", g.column('i', scope), g.column('i', more))
 			if kind == "FULL JOIN" { // PostgreSQL supports FULL JOIN only on equality conditions
-				on = word("%s = %s", g.plain('i', scope), g.plain('i', more))
+				if left, right := g.plain('i', scope), g.plain('i', more); left != "" && right != "" {
+					on = word("%s = %s", left, right)
+				} else {
+					parts[1] = word(" LEFT JOIN ")
+				}
 			} else if g.IntN(4) == 0 {
 				on = g.condition(append(both, outer...), 0)
 			} else if g.IntN(4) == 0 {

@@ -23,17 +23,25 @@ var agreeing = flag.Int("agreeing", 2*perSchema, "the number of random queries t
 
 // joinMethods are planner settings that either allow all join methods or force one method whenever it is
 // applicable.
-var joinMethods = []struct{ name, hash, merge, loop string }{
-	{"any", "on", "on", "on"}, {"hash", "on", "off", "off"}, {"merge", "off", "on", "off"}, {"loop", "off", "off", "on"},
+var joinMethods = []string{
+	"",
+	"SET enable_mergejoin = off; SET enable_nestloop = off",
+	"SET enable_hashjoin = off; SET enable_nestloop = off",
+	"SET enable_hashjoin = off; SET enable_mergejoin = off",
 }
 
 // TestRandomQueriesAgree checks that the result of a query does not depend on the number of partitions, the join
-// method, whether it runs in a transaction, or concurrent moves of objects. It does not need PostgreSQL.
+// method, the enabled rules, whether it runs in a transaction, or concurrent moves of objects. It does not need PostgreSQL.
 func TestRandomQueriesAgree(t *testing.T) {
 	t.Parallel()
 	var sites []*site
 	for _, partitions := range []int{1, 4, 16} {
-		dsn := harness.Start(t, 1, harness.Hash, "--partitions", strconv.Itoa(partitions)).Nodes[0].DSN()
+		cluster := harness.Prepare(t, 1, harness.Hash, "--partitions", strconv.Itoa(partitions))
+		if partitions > 1 { // the server that ships has the right results
+			cluster.Nodes[0].UseBinary(harness.FaultBinary(t))
+		}
+		cluster.Start()
+		dsn := cluster.Nodes[0].DSN()
 		sites = append(sites, &site{partitions: partitions, conn: dial(t, dsn), mover: dial(t, dsn)})
 	}
 	seed := testrand.Seed(t)
@@ -68,23 +76,32 @@ func TestRandomQueriesAgree(t *testing.T) {
 
 const beginSerializable = "BEGIN ISOLATION LEVEL SERIALIZABLE"
 
-// agree runs a random query on every site with every join method and checks that the results are equal. It counts
-// the operators of the plans in planned.
+// agree runs a random query on every site with every join method and with random rules, and checks that the results are
+// equal. It counts the operators of the plans in planned.
 func agree(t *testing.T, sites []*site, g *generator, r *rand.Rand, planned map[string]int) {
 	q := g.statement()
-	plain := func() string { return sites[0].rows(t, 0, "", q.String()) }
+	plain := func() string { return sites[0].rows(t, "", "", q.String()) }
 	want := plain()
-	for method := range joinMethods {
+	agreesWith := func(settings string, sites []*site) bool {
 		for _, s := range sites {
 			for _, begin := range []string{"", []string{beginSerializable, beginSerializable + " READ ONLY", "BEGIN"}[r.IntN(3)]} {
-				other := func() string { return s.rows(t, method, begin, q.String()) }
+				other := func() string { return s.rows(t, settings, begin, q.String()) }
 				if got := other(); got != want {
 					shrink(q, func() bool { return other() != plain() })
-					t.Errorf("%s;\n%s;\n  with %d partitions, joins by %s, after %q: %s\n  with one: %s\n  originally: %s\n  and: %s",
-						strings.Join(g.schema, ";\n"), q, s.partitions, joinMethods[method].name, begin, other(), plain(), got, want)
-					return
+					t.Errorf("%s;\n%s;\n  with %d partitions, after %q and %q: %s\n  with one: %s\n  originally: %s\n  and: %s",
+						strings.Join(g.schema, ";\n"), q, s.partitions, settings, begin, other(), plain(), got, want)
+					return false
 				}
 			}
+		}
+		return true
+	}
+	if !agreesWith(randomChoice(r).String(), sites[1:]) {
+		return
+	}
+	for _, method := range joinMethods {
+		if !agreesWith(method, sites) {
+			return
 		}
 		plan := sites[0].rows(t, method, "", "EXPLAIN "+q.String())
 		for _, has := range []string{"Hash Cond", "Merge Cond", "Nested Loop", "Bloom Filter"} {
@@ -101,11 +118,12 @@ type site struct {
 	moved       int64      // number of objects moved; owned by the mover until it stops
 }
 
-// rows is like rowsOf, but uses joinMethods[method]. If begin is not empty, the query runs in a transaction that
-// begin starts.
-func (s *site) rows(t *testing.T, method int, begin, sql string) string {
-	m := joinMethods[method]
-	rowsOf(t, s.conn, fmt.Sprintf("SET enable_hashjoin = %s; SET enable_mergejoin = %s; SET enable_nestloop = %s", m.hash, m.merge, m.loop))
+// rows is like rowsOf, but first executes the SET statements in settings. If begin is not empty, the query runs in a
+// transaction that begin starts.
+func (s *site) rows(t *testing.T, settings, begin, sql string) string {
+	if result := rowsOf(t, s.conn, "RESET ALL; "+settings); strings.HasPrefix(result, "ERROR") {
+		t.Fatalf("%s: %s", settings, result)
+	}
 	if begin == "" {
 		return rowsOf(t, s.conn, sql)
 	}

@@ -1,0 +1,105 @@
+//go:build integration
+
+package pgcompare
+
+import (
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/ssmr/ssmr/internal/testhooks/testrand"
+	"github.com/ssmr/ssmr/planner/rule"
+	"github.com/ssmr/ssmr/tests/lib/harness"
+	"github.com/ssmr/ssmr/tests/lib/testcluster"
+)
+
+var ruleRounds = flag.Int("rule-rounds", 1, "the number of rounds of TestRulesChangeNoResult, each with new tables and statements")
+
+// ruleSources generate the statements of one round.
+var ruleSources = []struct {
+	name  string
+	check func(o *ruleOracle)
+}{
+	{"shapes", checkShapes},
+	{"queries", checkRandomQueries},
+	{"writes", checkRandomWrites},
+	{"compositions", checkCompositions},
+}
+
+// TestRulesChangeNoResult checks that generated statements have the same rows, errors and effects without any optimization, with
+// all of them, and with a random subset; see package rule. It also checks that every rule has fired. It does not need PostgreSQL.
+func TestRulesChangeNoResult(t *testing.T) {
+	seed := testrand.Seed(t)
+	before := map[rule.Rule]int64{}
+	for _, r := range rule.All() {
+		before[r] = r.Firings()
+	}
+	sizes, subtests := []int{1, 6}, 0
+	for _, nodes := range sizes {
+		for i, source := range ruleSources {
+			t.Run(fmt.Sprintf("%s/nodes=%d", source.name, nodes), func(t *testing.T) {
+				subtests++
+				for round := range *ruleRounds {
+					random := rand.New(rand.NewPCG(seed, uint64(round<<16|nodes<<8|i)))
+					runRuleRound(t, nodes, ruleOracle{random: random, round: round}, source.check)
+				}
+			})
+		}
+	}
+	if subtests < len(sizes)*len(ruleSources) || t.Failed() {
+		return
+	}
+	for _, r := range rule.All() {
+		if r.Firings() == before[r] {
+			t.Errorf("the rule %s never fired; add a statement for it to %s", r, shapesFile)
+		}
+	}
+}
+
+// runRuleRound runs one round on a new cluster. The nodes are in this process, so that the test sees which rules fire.
+func runRuleRound(t *testing.T, nodes int, o ruleOracle, check func(*ruleOracle)) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, nodes, harness.Hash)
+		o.t, o.conn = t, harness.Connect(t, c.Nodes[o.random.IntN(nodes)]).PgConn()
+		check(&o)
+		t.Logf("checked %d statements", o.checked)
+	})
+}
+
+// randomBegin returns textSubject.begin.
+func (o *ruleOracle) randomBegin() string {
+	return []string{"", "", "", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ", beginSerializable}[o.random.IntN(6)]
+}
+
+// checkRandomQueries checks the queries of TestRandomQueries on plain and on partitioned tables.
+func checkRandomQueries(o *ruleOracle) {
+	for _, partitioned := range []bool{false, true} {
+		g := newGenerator(o.random, false)
+		if partitioned {
+			g.partitionTables()
+		}
+		g.schema = append(g.schema, "ANALYZE")
+		o.must(g.schema...)
+		for range perSchema {
+			o.check(&textSubject{conn: o.conn, statement: g.statement(), begin: o.randomBegin()}, own.Replace(strings.Join(g.schema, ";\n")))
+		}
+	}
+}
+
+// checkRandomWrites checks the statements of TestRandomWrites. Each is committed afterwards, so that the rows change.
+func checkRandomWrites(o *ruleOracle) {
+	g := writer{o.random}
+	for _, history := range [][]string{g.schema(), g.partitionedSchema()} {
+		o.must(history...)
+		for range perSchema / 2 {
+			sql := g.statement()
+			s := &textSubject{conn: o.conn, statement: word("%s", sql), begin: "BEGIN", contents: "SET CONSTRAINTS ALL IMMEDIATE; " + allWritten}
+			o.check(s, own.Replace(strings.Join(history, ";\n")))
+			if !strings.HasPrefix(rowsOf(o.t, o.conn, sql), "ERROR") {
+				history = append(history, sql)
+			}
+		}
+	}
+}
