@@ -11,6 +11,7 @@ var gateTests = map[string][]string{
 		"TestRulesChangeNoResult", "TestDisabledRulesReachRoutinesAndDelegates", "TestReleaseCannotDisableRules", "TestMinimalChoice",
 		"TestExpandShape",
 	},
+	"tests/sql/compositions": {"TestOneNode", "TestSixNodes"},
 	"tests/sql/drivers": {
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",
 		"TestPsycopg2", "TestJDBC",
