@@ -46,9 +46,8 @@ func (b *subqueryBinder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, know
 		e.Operands = operands.Params
 		args = append(args[:len(args):len(args)], operands.Args...)
 	}
-	e.HasEffect = b.optimizer.HasEffect(e.Query)
 	x, err := expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
-	x.HasEffect = e.HasEffect
+	x.HasEffect = e.HasEffect // set by AddSubquery
 	return x, err
 }
 

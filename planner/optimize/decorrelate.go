@@ -383,6 +383,17 @@ func (p *Planner) simplifyExists(q *logical.Select) *logical.Select {
 	return &any
 }
 
+// withoutSelectList removes the select list and the order from the query of an EXISTS, unless they may affect whether it returns
+// a row or which row it locks. This is not optional: as in PostgreSQL, they must have no effect and raise no error.
+func withoutSelectList(q *logical.Select) *logical.Select {
+	if q.Distinct || len(q.On) > 0 || q.Grouped || q.Limit != nil && q.Limit.WithTies || locksRows(q.From) {
+		return q
+	}
+	bare := *q
+	bare.Output, bare.Order = nil, nil
+	return &bare
+}
+
 // planAboveLimit plans a query that evaluates the given column expressions over the result of page. The page query
 // has a LIMIT, so the expressions are evaluated for only a few rows.
 func (p *Planner) planAboveLimit(page *logical.Select, columns []expr.Expr) (plan.Stage, error) {

@@ -51,6 +51,16 @@ func (j *joinPlanner) allowEffectsInKeys() (err error) {
 	return nil
 }
 
+// selectsKeys reports whether a condition may select keys. It is false if c reads an unindexed column of a table.
+func (j *joinPlanner) selectsKeys(c condition) bool {
+	for number := range c.relations.each {
+		if t, ok := j.leaves[number].rel.(*logical.Table); ok && !readsOnlyKeys(c.Expr, t.Table, t.Base) {
+			return false
+		}
+	}
+	return true
+}
+
 // readsOnlyKeys reports whether each column of x is a system column, or belongs to the primary key or to an index.
 func readsOnlyKeys(x expr.Expr, t *catalog.Table, base logical.ColumnID) bool {
 	read := map[logical.ColumnID]bool{}

@@ -100,8 +100,9 @@ func (p *Planner) NewOuterParam(t datum.Type) *expr.Param {
 // AddSubquery registers the query of an expr.Subquery and returns its number.
 func (p *Planner) AddSubquery(e *logical.SubqueryExpr) int {
 	if e.Kind == plan.ExistsSubquery {
-		e.Query = p.simplifyExists(e.Query)
+		e.Query = withoutSelectList(p.simplifyExists(e.Query))
 	}
+	e.HasEffect = p.HasEffect(e.Query)
 	p.subqueries = append(p.subqueries, e)
 	return len(p.subqueries) - 1
 }

@@ -25,6 +25,9 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 	if !joins || e.Repeated || len(value.Args) == 0 || c.relations.empty() || !j.planner.Rules.Enabled(rule.SemiJoin) {
 		return nil, nil
 	}
+	if e.HasEffect && len(e.Params) == 0 && !j.selectsKeys(c) { // a join may read its right side although the left one is empty
+		return nil, nil
+	}
 	if locksByRevision(e.Query.From) { // its columns would not reach the stage that locks
 		return nil, nil
 	}

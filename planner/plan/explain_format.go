@@ -110,6 +110,8 @@ func (t *textWriter) node(n *explainNode, indent int) {
 		head += fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%.0f)", n.startup, max(n.cost, n.startup), n.rows, n.width)
 	}
 	switch {
+	case n.neverExecuted:
+		head += " (never executed)"
 	case measured && t.explain.NoTiming:
 		head += fmt.Sprintf(" (actual rows=%d loops=1)", got.Rows)
 	case measured:
@@ -179,6 +181,8 @@ func (e *Explain) structuredNode(n *explainNode, stats *ExecStats, relationship 
 	}
 	if measured {
 		o = append(o, explainField{name: "Actual Rows", value: got.Rows}, explainField{name: "Actual Loops", value: int64(1)})
+	} else if n.neverExecuted {
+		o = append(o, explainField{name: "Actual Rows", value: int64(0)}, explainField{name: "Actual Loops", value: int64(0)})
 	}
 	for _, f := range n.fields {
 		if !f.structured && !f.text {

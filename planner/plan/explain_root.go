@@ -171,6 +171,7 @@ func (x *explainer) subplanNodes() (list []*explainNode) {
 	for i, s := range x.plan.Shared {
 		n := x.stage(s)
 		n.label = "CTE " + x.sharedName(i)
+		n.neverExecuted = x.neverExecuted(s)
 		list = append(list, n)
 	}
 	for i := range x.plan.Subqueries {
@@ -182,12 +183,23 @@ func (x *explainer) subplanNodes() (list []*explainNode) {
 		if n.label = fmt.Sprintf("SubPlan %d", i+1); s.Outer == 0 {
 			n.label = fmt.Sprintf("InitPlan %d", i+1)
 		}
+		n.neverExecuted = x.neverExecuted(s.Stage)
 		if s.Test != nil {
 			n.addField("Subquery Test", expr.Excerpt(s.Test))
 		}
 		list = append(list, n)
 	}
 	return list
+}
+
+// neverExecuted reports whether EXPLAIN ANALYZE has found that no row of a stage was requested.
+func (x *explainer) neverExecuted(s Stage) bool {
+	f := x.execStats
+	if f == nil || !f.Analyzed || f.countsOmitted {
+		return false
+	}
+	_, ran := f.Stages[s]
+	return !ran
 }
 
 // condition formats the key conditions of the access.

@@ -20,6 +20,8 @@ type explainNode struct {
 	// label is printed above the node in text format, such as "SubPlan 1".
 	label string
 	stage Stage // the stage whose measurements are shown, or nil
+	// neverExecuted marks a subquery or a WITH query that no row has needed.
+	neverExecuted bool
 
 	rows, width, startup, cost float64
 }

@@ -39,6 +39,9 @@ SELECT * FROM (SELECT v FROM fn_none UNION ALL SELECT v FROM fn_nothing) u WHERE
 UPDATE fn_nothing SET v = 1 WHERE v = (SELECT fn_count());
 INSERT INTO fn_shelf VALUES (0, 'none', 1) ON CONFLICT (id) DO UPDATE SET size = 2 WHERE fn_shelf.id < (SELECT fn_count());
 DELETE FROM fn_shelf WHERE id = 0;
+SELECT * FROM fn_none WHERE v IN (SELECT fn_count());
+SELECT EXISTS (SELECT fn_count(), 1 / (size - size) FROM fn_shelf ORDER BY 2), EXISTS (SELECT generate_series(1, 0));
+SELECT id FROM fn_stock k WHERE id > 3 OR EXISTS (SELECT (SELECT fn_count()) FROM fn_shelf s WHERE s.id > k.id LIMIT 1) ORDER BY id;
 WITH once AS (SELECT fn_count() AS n) SELECT v FROM fn_none WHERE v = (SELECT n FROM once);
 SELECT n FROM fn_calls;
 -- One that rows need runs once.
