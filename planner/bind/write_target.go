@@ -184,7 +184,7 @@ func (w *writeTarget) applyView(s *ast.Select, ref *ast.Table) error {
 func (w *writeTarget) addViewCondition(s *ast.Select) error {
 	b, v := w.binder, w.views[0].view
 	if s.Where != nil {
-		x, err := b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}, selectsRows: true})
+		x, err := b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: &Scope{relations: []*scopeRelation{w.relation}}})
 		if err != nil {
 			return WithoutPosition(err)
 		}
