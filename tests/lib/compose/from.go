@@ -29,6 +29,9 @@ func (g *generator) from(s scope) source {
 		item = sql("large ?", first.name)
 	}
 	from := source{node: item, scope: s.and(first), unique: first.unique}
+	if s.depth <= 1 && (g.chance(6) || first.large && g.chance(30)) && g.takeSubquery(s) {
+		return g.joinThroughSubquery(from)
+	}
 	percent := 15
 	if s.depth == 0 {
 		percent = 40
@@ -56,6 +59,17 @@ func (g *generator) join(left source) source {
 		on = sql("? AND ?", on, g.condition(both)).orChild(0, 1)
 	}
 	return source{node: sql("? ? ? ON ?", left.node, kind, item, on).orChild(0, 2), scope: both}
+}
+
+// joinThroughSubquery joins a few rows of a table by a value that a correlated subquery finds for each left row, as in
+// "orders whose latest event is open". Such a selective join gets plans that other joins rarely reach.
+func (g *generator) joinThroughSubquery(left source) source {
+	inner, right := relation{name: g.alias("t"), unique: true}, relation{name: g.alias("t"), unique: true}
+	key := sql("(SELECT ? FROM ? ? WHERE ? ORDER BY ?.id? LIMIT 1)",
+		g.column(inner), g.anyTable().name, inner.name, g.link(inner, "=", left.scope.local[0]), inner.name, g.direction())
+	few := optional(" AND ?.? = ?", right.name, pick(g.random, "tenant", "a", "b"), 1+g.IntN(3))
+	joined := sql("? JOIN ? ? ON ? = ??", left.node, g.anyTable().name, right.name, g.column(right), key, few)
+	return source{node: joined.orChild(0), scope: left.scope.and(right)}
 }
 
 // fromItem returns a table, a view, a WITH query, a function or a subquery, with its alias. If mayBeLateral is set, it

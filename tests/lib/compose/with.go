@@ -36,9 +36,14 @@ func (g *generator) nestedWith(s scope) (*node, scope) {
 func (g *generator) withQuery(s scope) (*node, scope) {
 	r := relation{name: g.alias("w")}
 	var query *node
-	if g.chance(8) {
+	switch {
+	case g.chance(8):
 		query = g.recursiveQuery(s)
-	} else {
+	case g.chance(25):
+		filter := pick(g.random, "at < now()", "s <> current_user", "tenant = current_setting('app.tenant')::int")
+		query = sql("SELECT * FROM ? WHERE ?", g.anyTable().name, filter)
+		r.unique = true
+	default:
 		query, r.unique = g.derivedTable(s)
 	}
 	materialized := optional(pick(g.random, "", "", "", "MATERIALIZED ", "NOT MATERIALIZED "))
