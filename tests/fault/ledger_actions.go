@@ -41,6 +41,7 @@ var ledgerActions = []ledgerAction{
 	{name: "create-table", weight: 4, statements: (*ledgerSession).createTable},
 	{name: "alter-table", weight: 1, statements: (*ledgerSession).alterTable},
 	{name: "book", weight: 20, statements: (*ledgerSession).changeBooking},
+	{name: "row-security", weight: 6, statements: (*ledgerSession).depositAsClerk},
 }
 
 func (s *ledgerSession) amount() int64 { return 1 + s.rnd.Int64N(1000) }
@@ -54,6 +55,16 @@ func (s *ledgerSession) deposit(account, amount int64) ledgerStatement {
 func (s *ledgerSession) transfer() []ledgerStatement {
 	a, b, amount := s.rnd.Int64N(ledgerAccounts), s.rnd.Int64N(ledgerAccounts), s.amount()
 	return []ledgerStatement{s.deposit(min(a, b), -amount), s.deposit(max(a, b), amount)}
+}
+
+// depositAsClerk is a deposit under a row security policy with a correlated subquery. Its amount comes from a subquery too.
+func (s *ledgerSession) depositAsClerk() []ledgerStatement {
+	account, amount := s.rnd.Int64N(ledgerAccounts), s.amount()
+	deposit := statement(pick(s.rnd,
+		"UPDATE ledger_account SET balance = balance + (SELECT $1 + id FROM ledger_currency WHERE id = 0 AND current_user <> '') WHERE id = $2",
+		"MERGE INTO ledger_account USING (SELECT $2::bigint AS k) s ON code = k WHEN MATCHED THEN UPDATE SET balance = balance + $1",
+	), amount, account)
+	return []ledgerStatement{statement("SET LOCAL ROLE ledger_clerk"), deposit.adding("account", account, amount), statement("RESET ROLE")}
 }
 
 func (s *ledgerSession) updateRange() []ledgerStatement {

@@ -179,6 +179,9 @@ func (l *ledger) setup(ctx context.Context, conn *pgx.Conn, w *workloadEnv) erro
 		when(l.globalIndexes, "CREATE INDEX ON ledger_document (pages) WITH (scope = 'global')"),
 		when(l.globalIndexes, "CREATE INDEX ON ledger_counter (n) WITH (scope = 'global')"),
 		accountsFunction,
+		"CREATE ROLE ledger_clerk IN ROLE pg_read_all_data, pg_write_all_data",
+		"ALTER TABLE ledger_account ENABLE ROW LEVEL SECURITY",
+		"CREATE POLICY has_currency ON ledger_account USING (EXISTS (SELECT FROM ledger_currency c WHERE c.id = ledger_account.id % 2))",
 		when(l.collatedIndex, "CREATE INDEX ON ledger_document ("+documentTitle+")"),
 		when(l.triggers, tallyFunction),
 		when(l.triggers, "CREATE CONSTRAINT TRIGGER count_pages AFTER INSERT OR UPDATE OR DELETE ON ledger_document"+

@@ -46,10 +46,12 @@ func (q *queueTraffic) tables() []table {
 	}}}
 }
 
-// nextItem lists equivalent queries that lock the first unlocked item.
-var nextItem = []string{
-	"SELECT id FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED",
-	"SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id LIMIT 1 FOR UPDATE OF q SKIP LOCKED",
+// nextItem lists equivalent queries that lock the first unlocked item. Some fetch from a cursor over another query.
+var nextItem = []struct{ cursor, query string }{
+	{query: "SELECT id FROM queue ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"},
+	{query: "SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id LIMIT 1 FOR UPDATE OF q SKIP LOCKED"},
+	{cursor: "SELECT id FROM queue ORDER BY id FOR UPDATE SKIP LOCKED", query: "FETCH items"},
+	{cursor: "SELECT q.id FROM queue q JOIN queue same USING (id) ORDER BY q.id FOR UPDATE OF q SKIP LOCKED", query: "FETCH items"},
 }
 
 func (q *queueTraffic) step(c *client) {
@@ -60,7 +62,12 @@ func (q *queueTraffic) step(c *client) {
 	take, next := queueTake{id: -1}, nextItem[c.rnd.IntN(len(nextItem))]
 	take.result = c.run("take an item", func(ctx context.Context, o *operation) error {
 		return o.transaction(ctx, c.beginEither(), func() error {
-			err := o.conn.QueryRow(ctx, next).Scan(&take.id)
+			if next.cursor != "" {
+				if _, err := o.conn.Exec(ctx, "DECLARE items CURSOR FOR "+next.cursor); err != nil {
+					return err
+				}
+			}
+			err := o.conn.QueryRow(ctx, next.query).Scan(&take.id)
 			if errors.Is(err, pgx.ErrNoRows) {
 				return abandonedError("empty")
 			} else if err != nil {
