@@ -54,7 +54,7 @@ func TestReduceKeepsOnlyWhatFails(t *testing.T) {
 	before, after := 0, 0
 	for n := range 300 {
 		st := schema.Statement(n)
-		if !fails(st) {
+		if !fails(st) || st.Carrier == Explain { // running it could have an undefined outcome
 			continue
 		}
 		original := st.String()

@@ -21,6 +21,7 @@
 //   - Ordinary expressions cannot fail and have no effect.
 //   - An expression that writes or fails is either in a branch that is never taken, or in a clause that is evaluated
 //     exactly once for each row: the outermost select list, VALUES, SET or RETURNING.
+//     Under EXPLAIN without ANALYZE, it may be anywhere.
 //   - LIMIT, DISTINCT ON and ARRAY have an order in which only indistinguishable rows tie.
 //   - A statement writes each row at most once. Its functions and triggers append to a journal, which it reads only
 //     from its own snapshot.

@@ -1,6 +1,7 @@
 package compose
 
-// The expressions of this file cannot fail and have no effect. Integers stay small, because nothing multiplies them.
+// The expressions of this file cannot fail and have no effect, unless the statement is only explained. Integers stay
+// small, because nothing multiplies them.
 
 // maxOperators limits the nesting of operators within an expression.
 const maxOperators = 2
@@ -32,6 +33,10 @@ func (g *generator) column(r relation) *node {
 }
 
 func (g *generator) integer(s scope) *node {
+	if g.neverRuns && g.chance(30) {
+		hazard, _ := g.hazard(s, g.chance(30))
+		return hazard.or("1")
+	}
 	if g.chance(g.appetite) && g.takeSubquery(s) {
 		return g.scalarSubquery(s, g.integer, true).or("1", "2")
 	}

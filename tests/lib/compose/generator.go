@@ -16,6 +16,7 @@ type generator struct {
 	appetite   int // the percentage of expressions that are subqueries
 	names      int // the number of aliases so far
 	mayBeLarge bool
+	neverRuns  bool     // the carrier is EXPLAIN, so any expression may write or fail
 	used       []table  // the relations that the statement names
 	written    []string // the families of tables that it writes
 	errors     []string // the SQLSTATEs that it may raise
@@ -72,7 +73,15 @@ func (s scope) operand() scope {
 
 // Statement returns the schema's statement with the given number, which may be any that is not negative.
 func (s *Schema) Statement(number int) *Statement {
-	g := &generator{random: random{rand.New(rand.NewPCG(s.seed, uint64(number)+1))}}
+	r := random{rand.New(rand.NewPCG(s.seed, uint64(number)+1))}
+	st := (&generator{random: r}).statement()
+	if st.Carrier == Explain { // the text decides which carriers are possible, but this one allows more kinds of text
+		return (&generator{random: r, neverRuns: true}).statement()
+	}
+	return st
+}
+
+func (g *generator) statement() *Statement {
 	g.subqueries = 1 + g.IntN(6)
 	g.appetite = pick(g.random, 15, 30, 50)
 	g.mayBeLarge = g.chance(6)
@@ -88,7 +97,9 @@ func (s *Schema) Statement(number int) *Statement {
 	}
 	st.tree = sql("??", with, body)
 	st.writes = len(g.written) > 0 || g.callsWrite
-	st.errors = g.errors
+	if !g.neverRuns {
+		st.errors = g.errors
+	}
 	g.chooseCarrier(st, isQuery && len(g.written) == 0)
 	return st
 }
@@ -100,6 +111,9 @@ func (g *generator) chooseCarrier(st *Statement, isQuery bool) {
 	}
 	if isQuery {
 		carriers = append(carriers, Cursor, Cursor)
+	}
+	if g.neverRuns {
+		carriers = []Carrier{Explain}
 	}
 	st.Carrier = pick(g.random, carriers...)
 	st.Transaction = pick(g.random, Autocommit, Autocommit, Autocommit, RolledBack, RolledBack, Committed, Savepoint, Savepoint)

@@ -53,7 +53,7 @@ func (st *Statement) simplifications() iter.Seq[*Statement] {
 			add(len(st.executions) > 1, func(c *Statement) { c.executions = []execution{e} })
 			add(e.role != owner, func(c *Statement) { c.executions[i].role = owner })
 		}
-		add(st.Carrier != Simple, func(c *Statement) { c.Carrier = Simple })
+		add(st.Carrier != Simple && st.Carrier != Explain, func(c *Statement) { c.Carrier = Simple })
 		add(st.Transaction != Autocommit && st.Carrier != Cursor, func(c *Statement) { c.Transaction = Autocommit })
 		add(st.Transaction == Savepoint || st.Transaction == Committed, func(c *Statement) { c.Transaction = RolledBack })
 		add(st.isolation != "", func(c *Statement) { c.isolation = "" })
