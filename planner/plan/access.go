@@ -200,14 +200,14 @@ func (a *Access) narrow(env *expr.Env, spans []command.Span) []command.Span {
 			continue
 		}
 		if o, err := c.Keys.Resolve(env); err == nil {
-			spans = intersect(spans, o.asSpans())
+			spans = intersect(spans, o.AsSpans())
 		}
 	}
 	return spans
 }
 
-// asSpans returns the ranges, plus a one-object range for each id.
-func (o ResolvedKeys) asSpans() []command.Span {
+// AsSpans returns the ranges, plus a one-object range for each id.
+func (o ResolvedKeys) AsSpans() []command.Span {
 	for _, id := range o.IDs {
 		o.Spans = append(o.Spans, command.ObjectSpan(id))
 	}
@@ -501,7 +501,7 @@ func (r *keyResolver) objects() (o ResolvedKeys, err error) {
 	if len(r.spans) == 0 {
 		return ResolvedKeys{IDs: r.ids}, nil
 	}
-	r.spans = ResolvedKeys{IDs: r.ids, Spans: r.spans}.asSpans()
+	r.spans = ResolvedKeys{IDs: r.ids, Spans: r.spans}.AsSpans()
 	if r.spans, err = sqlfn.Sort(&r.env.Env, r.spans, func(a, b command.Span) int { return cmp.Compare(a.Start, b.Start) }); err != nil {
 		return o, err
 	}

@@ -45,7 +45,7 @@ func (a *Access) ResolveInGroup(env *expr.Env, group object.ID) ResolvedKeys {
 				}
 				return whole.End
 			}
-			spans = keys.asSpans()
+			spans = keys.AsSpans()
 			for i, s := range spans {
 				spans[i] = command.Span{Start: inGroup(s.Start), End: inGroup(s.End)}
 			}

@@ -76,7 +76,7 @@ func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 	if err != nil {
 		return nil
 	}
-	o.Spans = o.asSpans()
+	o.Spans = o.AsSpans()
 	found := &command.IndexLookup{Index: object.OID(l.Keys.Table.ID), Spans: o.Spans, Order: l.Order, Reverse: l.Reverse}
 	if l.NullsReversed && len(o.Spans) == 1 {
 		if found.Nulls, err = l.nulls(o.Spans[0].Start); err != nil {

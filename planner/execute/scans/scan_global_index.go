@@ -190,7 +190,7 @@ func (sc *Scanner) RestartIfRekeyed(ctx context.Context, access *plan.Access, id
 // execute.Config.LookUpRows entries, it stops at the first extra entry and adds nothing to the transaction's read set.
 func (sc *Scanner) findRange(ctx context.Context, t *catalog.Table, o *plan.ResolvedKeys, locks bool) (map[object.ID][]datum.Datum, error) {
 	program := projection.KeyAndColumns(t, nil)
-	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(sc.svc.cfg.LookUpRows) + 1, ChunkBytes: sc.svc.cfg.ChunkBytes, Spans: o.Spans}
+	read := command.Read{Table: t.ID, Schema: t.Version, PushdownExpr: command.EncodePushdownExpr(&program), Limit: int64(sc.svc.cfg.LookUpRows) + 1, ChunkBytes: sc.svc.cfg.ChunkBytes, Spans: o.AsSpans()}
 	scan, err := sc.scanHome(t, read, len(program.Project), nil, o)
 	if err != nil {
 		return nil, err

@@ -57,6 +57,7 @@ SELECT id FROM item WHERE {kind = #5 AND price > #17|kind IS NULL|(kind, price) 
 SELECT id FROM item WHERE {flag|flag IS TRUE|flag IS NOT FALSE|flag AND kind = #5} AND price {<|=} #17;
 SELECT id FROM item WHERE tags {@>|&&|<@} ARRAY[#5{|, #7}];
 SELECT id FROM item WHERE {maker = #9|maker IN (#9, #9)|code = 'c#30'|code = 'c#30' OR id = #30|maker IS NULL};
+SELECT id FROM item WHERE maker = #9 AND id {IN (4, #30)|> #30} OR {maker|kind|id} = nullif(length(current_schema), {6|#9});
 SELECT id FROM item WHERE kind = #5 OR {lower(code) = 'c#30'|id = #30|tags @> ARRAY[#7]};
 SELECT * FROM sale WHERE item = #26 OR amount = #22 {|OR day = #6 AND amount > #22};
 SELECT id FROM {task WHERE project = #9|task WHERE project IN (#9, #9)|note WHERE task = #30|task WHERE project = #9 AND id > #30};
