@@ -210,7 +210,8 @@ func (j *joinPlanner) buildKeyLookUpJoin(kind plan.JoinKind, left *subplan, l *r
 }
 
 // lookupWithArrays replaces the placeholder of a key in an index lookup, which may be nil. It returns nil if the lookup has
-// several of them, because it would search for all combinations of their values.
+// several of them, because it would search for all combinations of their values, or if a key decides whether its partial index
+// applies.
 func lookupWithArrays(l *plan.IndexLookup, keys []lookUpKey, arrays []*expr.Param) *plan.IndexLookup {
 	if l == nil {
 		return nil
@@ -222,6 +223,9 @@ func lookupWithArrays(l *plan.IndexLookup, keys []lookUpKey, arrays []*expr.Para
 	}
 	keyOf := func(x expr.Expr) int {
 		return slices.IndexFunc(keys, func(k lookUpKey) bool { return usesParams(x, []*expr.Param{k.value}) })
+	}
+	if slices.ContainsFunc(l.Preconditions, func(x expr.Expr) bool { return keyOf(x) >= 0 }) {
+		return nil
 	}
 	l.Terms = slices.DeleteFunc(l.Terms, func(c plan.TermCondition) bool { return keyOf(c.Operand) >= 0 })
 	if l.Terms != nil && len(l.Terms) == 0 {
