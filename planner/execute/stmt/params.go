@@ -96,7 +96,6 @@ func (st *Statement) computeLazyParam(i int) (*lazyParam, error) {
 	if err != nil && (!operator.DependsOnValues(err) || st.Tx.Err() != nil) {
 		return nil, err
 	}
-	err = st.keptError(err) // its subquery may have read the placeholder of another parameter
 	*param = lazyParam{computed: true, settingsVersion: st.settingsVersion(), value: value, err: err}
 	if err != nil {
 		param.value, param.placeholderErr = expr.Placeholder(x.Type(), len(st.failedParams))
