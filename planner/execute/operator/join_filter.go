@@ -140,6 +140,9 @@ func (r *readAheadRows) Close() {
 
 // ParamsWithFilters adds the Bloom filters that joins have built for a scan to a copy of its parameters.
 func (r *Runtime) ParamsWithFilters(s *plan.Scan, params []datum.Datum) []datum.Datum {
+	if !s.Program.UsesParams { // constant folding has removed the filters, and the scan sends no parameters
+		return params
+	}
 	if !slices.ContainsFunc(s.Filters, func(p *expr.Param) bool { v := r.filters[p]; return !v.IsNull() }) {
 		return params
 	}
