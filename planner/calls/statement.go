@@ -254,7 +254,23 @@ func (h *routineHost) run(ctx context.Context, original *prepared.Statement, sco
 	h.steps.Yield()
 	st := *original // a recursive call may replan the original
 	st.Scope = scopeFor(st.Tree, scope)
-	return h.stack.Runner.Run(ctx, &st, h.nonAtomic && len(h.stack.Tx.Savepoints) == 0, demand)
+	result, err := h.stack.Runner.Run(ctx, &st, h.nonAtomic && len(h.stack.Tx.Savepoints) == 0, demand)
+	if err == nil && demand.Loop {
+		result.Rows = loopRows{result.Rows, h}
+	}
+	return result, err
+}
+
+// loopRows reports the errors of a loop's rows to the host, because locking a row can end in a conflict.
+type loopRows struct {
+	routine.Rows
+	host *routineHost
+}
+
+// Next implements routine.Rows.
+func (r loopRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	row, ok, err := r.Rows.Next(ctx)
+	return row, ok, r.host.note(err)
 }
 
 // RowTypeOf converts result columns. It returns nil for nil.

@@ -71,6 +71,12 @@ func (r *lockingScan) openFetchLocker(ctx context.Context) (err error) {
 		} else if order := r.s.TableOrder; order != nil {
 			f.found = r.sc.Run.SortFirst(f.found, order.Keys, plan.TableOrderRows)
 		}
+		if !r.s.Lock.SkipsLocked() { // all rows will probably be fetched, and an open read would not survive a failover
+			if f.found, err = r.sc.Run.Materialize(ctx, f.found); err != nil {
+				f.search.Close()
+				return err
+			}
+		}
 	}
 	r.rows = f
 	r.writeSeq = r.tx.ReadWriteSet().WriteSeq()

@@ -150,6 +150,16 @@ func TestLoopOverLockedRows(t *testing.T) {
 	})
 }
 
+// An exception handler must not swallow a conflict that a loop meets when it locks its next row.
+func TestLoopReportsConflict(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		worker.exec("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM job")
+		other.exec("UPDATE job SET due = 0 WHERE id = 100")
+		worker.want(`DO $$ DECLARE j int; BEGIN FOR j IN SELECT id FROM job ORDER BY id FOR UPDATE LOOP END LOOP;
+			EXCEPTION WHEN others THEN END $$`, "40001")
+	})
+}
+
 func TestPortalLocksRowsOnFetch(t *testing.T) {
 	forEachQueue(t, func(worker, other session) {
 		worker.exec("BEGIN")
