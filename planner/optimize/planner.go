@@ -141,7 +141,7 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		if err != nil {
 			return err
 		}
-		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, KeepsLast: e.KeepsLast, Deterministic: len(e.Params) > 0 && p.Repeatable(e.Query)}
+		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, KeepsLast: e.KeepsLast, HasEffect: e.HasEffect, Deterministic: len(e.Params) > 0 && p.Repeatable(e.Query)}
 	}
 	out.Shared, out.SharedNames, out.LocksRows = p.shared, p.sharedNames, p.locksRows
 	return nil

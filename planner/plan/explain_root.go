@@ -139,7 +139,7 @@ func (x *explainer) move(m *Move) *explainNode {
 		n.addField("Placement Group Name", m.Table.Placement.Group.Name)
 	}
 	n.addField("To", to)
-	if x.execStats == nil || m.Partition != nil || m.Node != "" {
+	if x.execStats == nil || x.execStats.KeysUnknown || m.Partition != nil || m.Node != "" {
 		return n
 	}
 	if len(x.execStats.Moves) == 0 && !x.execStats.Analyzed {

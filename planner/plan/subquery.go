@@ -38,9 +38,21 @@ type Subquery struct {
 	Outer  int
 	// Deterministic means that the same arguments always produce the same value.
 	Deterministic bool
+	// HasEffect means that running Stage may write, lock rows or change the state of the session.
+	HasEffect bool
 	// KeepsLast reuses the last result for as long as the arguments stay the same. It is set if several expressions
 	// extract fields from the result.
 	KeepsLast bool
 	// Test is the condition of ANY or ALL. It refers to a row of Stage.
 	Test expr.Expr
+}
+
+// HasEffect reports whether one of the subqueries in x has an effect.
+func (p *Plan) HasEffect(x expr.Expr) (found bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		s, ok := x.(*expr.Subquery)
+		found = found || ok && p.Subqueries[s.Number].HasEffect
+		return !found && expr.HasSubquery(x)
+	})
+	return found
 }

@@ -93,7 +93,8 @@ func (st *Statement) computeLazyParam(i int) (*lazyParam, error) {
 	}
 	value, err := st.Run.EvalAndKeep(x)
 	err = st.keptError(err) // the subquery's scans may have read the placeholder of another parameter
-	if err != nil && (!operator.DependsOnValues(err) || st.Tx.Err() != nil) {
+	// The partial effects of a subquery that has failed are undone only if the statement fails too.
+	if err != nil && (!operator.DependsOnValues(err) || st.Tx.Err() != nil || st.Plan.HasEffect(x)) {
 		return nil, err
 	}
 	*param = lazyParam{computed: true, settingsVersion: st.settingsVersion(), value: value, err: err}

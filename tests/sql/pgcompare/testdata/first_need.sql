@@ -69,6 +69,12 @@ UPDATE fn_stock SET label = label RETURNING (SELECT max(id) FROM fn_shelf WHERE 
 SELECT fn_fail() FROM fn_none;
 SELECT fn_fail() FROM fn_stock;
 SELECT CASE WHEN (SELECT count(*) FROM fn_shelf) = 0 THEN (SELECT id FROM fn_stock WHERE label = (SELECT name FROM fn_shelf)) END;
+-- A function that writes and then fails leaves no write, whether or not a row has needed it.
+CREATE FUNCTION fn_half() RETURNS int LANGUAGE plpgsql AS $$ BEGIN PERFORM fn_count(); RETURN fn_fail(); END $$;
+CREATE TABLE fn_indexed (id int PRIMARY KEY, v int);
+CREATE INDEX ON fn_indexed (v);
+DO $$ BEGIN PERFORM FROM fn_indexed WHERE v = (SELECT fn_half()); EXCEPTION WHEN cardinality_violation THEN END $$;
+SELECT n FROM fn_calls;
 -- Of two failed values, the row reports the one that it needs.
 SELECT id, CASE WHEN shelf = 9 THEN current_setting('fn.unset')::int WHEN shelf = 1 THEN length(current_user) / (length(current_user) - length(current_user)) END FROM fn_stock;
 SELECT id, CASE WHEN shelf = 1 THEN current_setting('fn.unset')::int WHEN shelf = 9 THEN length(current_user) / (length(current_user) - length(current_user)) END FROM fn_stock;
