@@ -32,7 +32,8 @@ type Config struct {
 	ReservedConnections int
 	// MaxMessageBytes limits the size of a client message. Default: 64 MiB.
 	MaxMessageBytes int
-	// StartupTimeout limits the time from accepting a connection to the end of authentication. Default: 10 s.
+	// StartupTimeout limits the time from accepting a connection to the end of authentication. Default: 1 minute, like
+	// authentication_timeout in PostgreSQL.
 	StartupTimeout time.Duration
 	// Memory is the budget that clients' messages, statements and results are charged to. nil means unlimited.
 	Memory *memory.Budget
@@ -55,7 +56,7 @@ type Config struct {
 const (
 	defaultMaxConnections  = 1000
 	defaultMaxMessageBytes = 64 << 20
-	defaultStartupTimeout  = 10 * time.Second
+	defaultStartupTimeout  = time.Minute
 )
 
 func (c Config) withDefaults() (Config, error) {
