@@ -67,7 +67,8 @@ func (g *generator) oncePerRow(s scope) *node {
 
 // guardedDivision returns two conjuncts for WHERE, of which the first keeps the second from dividing by zero.
 // PostgreSQL tests the cheaper condition first. The relation must be a table, so that its column is not a constant.
+// The guard is no equality, because PostgreSQL may replace that by a costlier one if another condition equates the column.
 func (g *generator) guardedDivision(r relation) *node {
 	positive := pick(g.random, "(SELECT min(a) FROM plain)", "(SELECT session_tenant())", "(SELECT a FROM hashed WHERE id = 1)")
-	return sql("?.b = ? AND 12 / ?.b > 2", r.name, positive, r.name).or("true")
+	return sql("?.b >= ? AND 12 / ?.b > 2", r.name, positive, r.name).or("true")
 }
