@@ -12,6 +12,10 @@ import (
 // exprs checks expressions over an input row, and returns their types. They may be nil.
 func (c *checker) exprs(what string, input row, list ...expr.Expr) row {
 	types := make(row, len(list))
+	if err := c.ctx.Err(); err != nil { // a walk of a small expression does not check, and VALUES can have many rows
+		c.err = err
+		return types
+	}
 	visit := func(x expr.Expr) bool {
 		switch x := x.(type) {
 		case *expr.Column:
