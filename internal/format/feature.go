@@ -146,6 +146,15 @@ var EmptyEnumLabels = Feature{13}
 // RowTypeComments adds catalog.RowTypeComment.
 var RowTypeComments = Feature{13}
 
+// BoundDefinitions stores views, policies, defaults and standard bodies in their bound form.
+var BoundDefinitions = Feature{14}
+
+// EveryChange records each change of each statement for the publications that cover its table.
+var EveryChange = Feature{14}
+
+// LibcCollations lets a collation of the provider libc sort as glibc does.
+var LibcCollations = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

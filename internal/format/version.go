@@ -6,7 +6,7 @@ import "fmt"
 // cannot read. The cluster handshake sends it as one byte.
 //
 // Neither constant says what a node may write. That depends on the cluster's version; see catalog.Cluster.Require.
-const Version = 13
+const Version = 14
 
 // MinVersion is the baseline: the oldest supported version of a cluster, a data directory or a backup. A cluster that was
 // upgraded to it can still hold records and log entries of earlier versions, so their decoders must stay.
