@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"encoding/binary"
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -8,7 +9,8 @@ import (
 )
 
 // A logical decoding message is a row that its transaction inserts into MessageTable. Partitions record such rows in the change
-// log, and do not store them. A message is thus committed, ordered and retained like any other change.
+// log, and do not store them. A message is thus committed, ordered and retained like any other change. So is each
+// piece of a transaction's change list.
 
 // MessageTableID is below FirstOID, so no other table has it. It needs format.LogicalMessages.
 const MessageTableID = object.TableID(FirstOID - 1)
@@ -29,6 +31,8 @@ func MessageTable() *Table {
 type Message struct {
 	Transactional   bool
 	Prefix, Content string
+	// Piece means that the row is no client's message, and that Content is a piece of a change list. It needs format.EveryChange.
+	Piece bool
 }
 
 // MessageID returns the ID of a message in a database. key must be unique in the cluster.
@@ -43,6 +47,26 @@ func MessageID(database object.OID, key []byte) object.ID {
 	return object.NewID(MessageTableID, encoded)
 }
 
+// MessageIDIn is like MessageID, but makes p the home of the message, even if p has no hash slots. It needs format.EveryChange.
+func MessageIDIn(p object.PartitionID, database object.OID, key []byte) object.ID {
+	return object.ID(binary.BigEndian.AppendUint32([]byte(MessageID(database, key)), uint32(p)))
+}
+
+// MessagePartition returns the partition of a result of MessageIDIn, or 0 for any other ID.
+func MessagePartition(id object.ID) object.PartitionID {
+	if id.Table() != MessageTableID {
+		return 0
+	}
+	_, rest, err := datum.DecodeKeyPart([]byte(id.Key()), datum.Int8)
+	if err == nil {
+		_, rest, err = datum.DecodeKeyPart(rest, datum.Bytea)
+	}
+	if err != nil || len(rest) != 4 {
+		return 0
+	}
+	return object.PartitionID(binary.BigEndian.Uint32(rest))
+}
+
 // MessageDatabase returns the database of a result of MessageID, or 0 if the ID is malformed.
 func MessageDatabase(id object.ID) object.OID {
 	database, _, err := datum.DecodeKeyPart([]byte(id.Key()), datum.Int8)
@@ -54,6 +78,9 @@ func MessageDatabase(id object.ID) object.OID {
 
 // Row returns the encoded row of m. The key columns are NULL, because only the ID is consulted for them.
 func (m Message) Row() []byte {
+	if m.Piece {
+		return datum.AppendRow(nil, []datum.Datum{datum.Null, datum.Null, datum.Null, datum.Null, datum.NewByteString(m.Content)})
+	}
 	return datum.AppendRow(nil, []datum.Datum{datum.Null, datum.Null, datum.NewBool(m.Transactional), datum.NewText(m.Prefix), datum.NewByteString(m.Content)})
 }
 
@@ -62,6 +89,9 @@ func DecodeMessage(row []byte) (Message, error) {
 	var values [5]datum.Datum
 	if err := datum.DecodeRow(row, values[:], nil, nil); err != nil {
 		return Message{}, err
+	}
+	if values[2].IsNull() && values[3].IsNull() && !values[4].IsNull() {
+		return Message{Piece: true, Content: values[4].ByteString()}, nil
 	}
 	if values[2].IsNull() || values[3].IsNull() || values[4].IsNull() {
 		return Message{}, errors.New("catalog: incomplete logical decoding message")

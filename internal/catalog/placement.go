@@ -83,6 +83,9 @@ func (s *Snapshot) Home(t *Table, id object.ID) object.Location {
 	if t.ID.HoldsCopies() {
 		return object.Location{Partition: id.CopyPartition()}
 	}
+	if p := MessagePartition(id); p != 0 {
+		return object.Location{Partition: p}
+	}
 	slot := int(t.Slot(id))
 	if slot >= len(s.Slots) {
 		return object.Location{}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
@@ -78,6 +79,10 @@ type Change struct {
 	// if that is unknown, as for a single command or a bulk load that was written in place.
 	Order uint32
 }
+
+// InChangeList is the Change.Order of an object whose table is in its transaction's change list, which replication streams send
+// instead. It needs format.EveryChange. All other orders are lower.
+const InChangeList = math.MaxUint32
 
 // ChangeRequest asks a partition for the next records of its change log, in the order of their timestamps and IDs.
 type ChangeRequest struct {

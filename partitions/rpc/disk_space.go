@@ -3,6 +3,7 @@ package rpc
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -27,8 +28,9 @@ func (check SpaceCheck) AdmitPart(p object.PartitionID, part *command.Transactio
 	grows := slices.ContainsFunc(part.Writes, func(w *command.Write) bool { return w.Kind != command.Delete })
 	writes := len(part.Writes) > 0
 	for i := 0; i < len(part.Effects) && !grows; i++ {
-		grows = part.Effects[i].Kind == command.EffectPut
-		writes = writes || part.Effects[i].Kind != command.EffectNone
+		e := &part.Effects[i]
+		grows = e.Kind == command.EffectPut && e.ID.Table() != catalog.MessageTableID // a deletion from a published table has such rows
+		writes = writes || e.Kind != command.EffectNone
 	}
 	if !writes {
 		return nil

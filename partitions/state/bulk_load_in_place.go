@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -59,8 +60,11 @@ func (x *applyContext) fillsWithoutReservation(table *schema.Table) bool {
 }
 
 // mayHide checks the conditions that all in-place bulk loads share. Their writes change no markers, which placement groups
-// would need, and a slot split would not notice them.
+// would need, and a slot split would not notice them. Messages are never stored.
 func (x *applyContext) mayHide(t *transaction, table *schema.Table, span command.Span) bool {
+	if table.Desc.ID == catalog.MessageTableID {
+		return false
+	}
 	all := command.TableSpan(table.Desc.ID)
 	usesMarkers := table.Desc.Grouped() || !x.tableHasNoMarkers(all.Start)
 	splits := x.m.split != nil && table.Desc.Placement.Static

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
@@ -35,6 +36,20 @@ func (x *applyContext) reservePositions(changes int) {
 	if l := &x.m.changeLog; l.Capturing() && l.ByDatabase && x.clock.Last() != 0 {
 		x.clock.Raise(x.clock.Last() + hlc.Timestamp(changes)*hlc.Tick)
 	}
+}
+
+// pieceBytesPerTick is the size of the changes in a change list for which one tick has enough positions.
+const pieceBytesPerTick = 32
+
+// positions returns the argument of reservePositions for the buffered changes. A piece of a change list may have many.
+func (g *stagingBuffer) positions() int {
+	n := len(g.changed)
+	for _, c := range g.changed {
+		if catalog.MessagePartition(c.ID) != 0 {
+			n += len(c.Record.Row) / pieceBytesPerTick
+		}
+	}
+	return n
 }
 
 // capture records that the transaction with the timestamp x.commitTime replaces an object. A nil row means that the object is

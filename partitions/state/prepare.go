@@ -55,7 +55,7 @@ func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	if len(b.Participants) == 1 && fitsOneEntry && !hasStaged {
 		// This vote is the only one, so the log entry is the decision. No transaction record remains. A coordinator that
 		// misses the answer must resend the command, because Resolve would report an abort.
-		x.reservePositions(len(p.buffer.changed))
+		x.reservePositions(p.buffer.positions())
 		return p.commitOnePhase(x.clock.Next())
 	}
 	return p.stage()
@@ -569,7 +569,7 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 		state = command.TransactionPrepared
 		x.m.counters.prepared.Add(1)
 		// The transaction takes its latest vote. The participant with the most changes thus reserves enough for all.
-		x.reservePositions((t.Staged + len(p.buffer.changed)) * len(b.Participants))
+		x.reservePositions((t.Staged + p.buffer.positions()) * len(b.Participants))
 		x.setTimestamp(t, x.clock.Next())
 	}
 	x.setTransactionState(t, state)

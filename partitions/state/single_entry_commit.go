@@ -94,7 +94,7 @@ func (m *Machine) Consider(encoded []byte, earlier []any) (vote any, agreed bool
 	case v == nil && p.incomplete:
 		v = rejectionVote(command.Cancelled) // the part needs more than one log entry
 	case v == nil:
-		x.reservePositions(len(p.buffer.changed))
+		x.reservePositions(p.buffer.positions())
 		v = &command.Vote{Results: p.results} // Decide sets the timestamp
 		m.singleEntry.p = p
 	}

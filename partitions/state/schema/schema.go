@@ -79,6 +79,9 @@ func (v *Schema) IsHome(t *Table, id object.ID) bool {
 	if t.Desc.ID.HoldsCopies() {
 		return id.CopyPartition() == v.Partition
 	}
+	if p := catalog.MessagePartition(id); p != 0 {
+		return p == v.Partition
+	}
 	return t.Desc.Placement.Static && v.Slots.owns(t.Desc.Slot(id))
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"iter"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -325,7 +324,7 @@ func (f *ReadWriteSet) WriteInBatch(id object.ID, kind command.EffectKind, row [
 		f.bytes += o.savedBytes()
 	}
 	f.noteWrite(id.Table())
-	v := version{Kind: kind, Row: row, writeSeq: f.NextWriteSeq(), order: uint32(min(began+1, math.MaxUint32))}
+	v := version{Kind: kind, Row: row, writeSeq: f.NextWriteSeq(), order: uint32(min(began+1, command.InChangeList-1))}
 	if o.Revision == 0 && o.Kind == command.EffectPut && kind == command.EffectPut {
 		v.order = o.Order()
 	}
@@ -335,7 +334,7 @@ func (f *ReadWriteSet) WriteInBatch(id object.ID, kind command.EffectKind, row [
 // Order returns command.Change.Order for the object's buffered write, or 0 if there is none. A new row keeps the rank of its
 // insert, because later rows may reference it.
 func (o *TrackedObject) Order() uint32 {
-	return cmp.Or(o.order, uint32(min(o.writeSeq, math.MaxUint32)))
+	return cmp.Or(o.order, uint32(min(o.writeSeq, command.InChangeList-1)))
 }
 
 // WriteSeq returns a counter that each Write increments, for use with WrittenSince.
