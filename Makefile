@@ -285,7 +285,7 @@ tenants:
 # Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
 # Go's fuzzer sometimes reports the end of FUZZTIME as the failure "context deadline exceeded", without a source line or an input.
-FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation ./internal/sql/extension/bundled
+FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation ./planner/execute/changelist ./internal/sql/extension/bundled
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

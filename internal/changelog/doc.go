@@ -18,5 +18,6 @@
 //
 // A transaction follows every transaction whose writes it read or replaced, so the transactions up to any timestamp form a
 // consistent state. partitions.Client.TimestampSnapshot reads that state. A change is the net effect of a transaction on one
-// object, and only Change.Order ranks it within the transaction. Moves and splits leave no trace.
+// object, and only Change.Order ranks it within the transaction. Moves and splits leave no trace. Replication streams need
+// each single change, which a transaction commits as additional rows of catalog.MessageTable.
 package changelog

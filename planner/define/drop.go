@@ -51,7 +51,7 @@ func (b *binder) dropTable(s *ast.DropTable) (*plan.Plan, error) {
 
 // truncate binds TRUNCATE.
 func (b *binder) truncate(s *ast.Truncate) (*plan.Plan, error) {
-	out := &plan.Truncate{}
+	out := &plan.Truncate{Cascade: s.Cascade}
 	out.Spec.RestartIdentity = s.RestartIdentity
 	for _, ref := range s.Tables {
 		t, err := b.Names.LookupAlterable(ref.Name)

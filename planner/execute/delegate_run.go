@@ -70,7 +70,7 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	verdict := in.verdictAfter(ctx, err)
 	sessionContinuesTxn := request.Txn != nil && p != nil
 	if verdict == delegation.Executed && sessionContinuesTxn {
-		in.reply.Txn = in.tx.Changes()
+		in.reply.Txn = in.tx.Results()
 		if in.reply.Txn == nil {
 			verdict = delegation.Unsuitable
 		}

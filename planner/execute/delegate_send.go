@@ -178,7 +178,7 @@ func (e *Execution) needsSeveralRounds() bool {
 		return true
 	}
 	if _, inserts := p.Root.(*plan.Insert); inserts || e.situation.constrained || p.ReadsAndWrites() {
-		return e.situation.constrained || p.ReadsAndWrites()
+		return e.situation.constrained || e.situation.needsList || p.ReadsAndWrites()
 	}
 	switch a, locks, _ := p.OnlyAccess(); {
 	case a == nil, a.ParentKeys != nil, len(a.Or) > 0:

@@ -37,6 +37,7 @@ type situation struct {
 	readCommitted bool // stmt.Settings.Isolation is not txn.Serializable
 	stale         bool // stmt.Settings.MaxStaleness allows stale reads
 	constrained   bool // the statement's write affects a global index or a foreign key
+	needsList     bool // see dml.Writer.NeedsChangeList
 	delegated     bool // the statement can commit only through stmt.Settings.DelegatedCommit
 	// guessesOneKey is true during an attempt that guesses the placement group of a single key, instead of reading the
 	// global index.
@@ -48,13 +49,14 @@ func situationOf(wr *dml.Writer) situation {
 		inTxn:     wr.Tx != nil,
 		delegated: wr.Settings.IsDelegated(), readCommitted: wr.Settings.Isolation != txn.Serializable, stale: wr.Settings.MaxStaleness != 0,
 		constrained: wr.Constraints.AffectedByRoot(wr.Plan.ExecutedPlan().Root) != nil,
+		needsList:   wr.NeedsChangeList(),
 	}
 }
 
 // chooseMode decides how a statement runs.
 func chooseMode(p *plan.Plan, s situation) mode {
 	root := p.ExecutedPlan().Root
-	severalWrites := s.constrained || plan.WritesSubtables(root) || writesReferenceTable(root) || root.TransactionMode() == plan.MultiStepDDL
+	severalWrites := s.constrained || s.needsList || plan.WritesSubtables(root) || writesReferenceTable(root) || root.TransactionMode() == plan.MultiStepDDL
 	switch {
 	case s.inTxn && p.LocksRows:
 		return inTxnLockingLater

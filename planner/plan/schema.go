@@ -71,6 +71,7 @@ type LockTable struct {
 // Truncate empties tables atomically.
 type Truncate struct {
 	Spec    catalog.TruncateRequest
+	Cascade bool
 	Notices []Notice // report the tables that CASCADE adds
 	// Released holds the changes of the tables that must first stop following a dropped key to a truncated table.
 	Released []*AlterTable

@@ -60,18 +60,22 @@ func (s *Session) tenantGroup() object.ID {
 	return s.tenant
 }
 
-// addMessage accepts a row of catalog.MessageTable. A transactional message is ordered with the other changes. Any other is sent
-// before the transaction, but is held back until the next one arrives or the transaction ends.
+// addMessage accepts a row of catalog.MessageTable. A transactional message is ordered with the other changes. A
+// non-transactional one is sent before the transaction, but is held back until the next one arrives or the transaction ends.
 func (s *sender) addMessage(ctx context.Context, c rowChange) error {
-	if !s.messages || catalog.MessageDatabase(c.id) != catalog.DatabaseOrInitial(s.database) {
+	if catalog.MessageDatabase(c.id) != catalog.DatabaseOrInitial(s.database) {
 		return nil
 	}
 	m, err := catalog.DecodeMessage(c.new)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if m.Transactional {
-		return s.orderer.addMessage(ctx, c)
+	case m.Piece:
+		return s.lists.addPiece(ctx, []byte(m.Content))
+	case !s.messages:
+		return nil
+	case m.Transactional:
+		return s.orderer.addAt(ctx, uint64(c.order), []byte(c.id), c)
 	}
 	if err := s.sendHeldMessage(ctx, false); err != nil {
 		return err

@@ -24,6 +24,8 @@ type rowChange struct {
 	id       object.ID
 	old, new []byte
 	order    uint32 // as in command.Change
+	// listed is 0 for a net effect. For an entry of a change list, which has no id, it identifies an element of listReader.targets.
+	listed uint32
 }
 
 func appendSized[T ~string | ~[]byte](dst []byte, b T) []byte {
@@ -36,17 +38,30 @@ func cutSized(b []byte) (first, rest []byte) {
 }
 
 func (c rowChange) encode() []byte {
-	dst := binary.BigEndian.AppendUint32(make([]byte, 0, 12+len(c.id)+len(c.old)+len(c.new)), c.order)
+	dst := binary.BigEndian.AppendUint32(make([]byte, 0, 16+len(c.id)+len(c.old)+len(c.new)), c.order)
+	dst = binary.BigEndian.AppendUint32(dst, c.listed)
 	return append(appendSized(appendSized(dst, c.id), c.old), c.new...)
 }
 
 // decodeChange is the inverse of encode. The rows alias b.
 func decodeChange(b []byte) (c rowChange) {
 	c.order = binary.BigEndian.Uint32(b)
-	id, b := cutSized(b[4:])
+	c.listed = binary.BigEndian.Uint32(b[4:])
+	id, b := cutSized(b[8:])
 	c.id = object.ID(id)
 	c.old, c.new = cutSized(b)
 	return c
+}
+
+// event returns the kind of a change.
+func (c rowChange) event() catalog.TriggerEvents {
+	switch {
+	case len(c.new) == 0:
+		return catalog.DeleteEvent
+	case len(c.old) == 0:
+		return catalog.InsertEvent
+	}
+	return catalog.UpdateEvent
 }
 
 // orderer puts the net effects of one transaction in the order of their writes, as far as a subscriber can then apply them row by
@@ -70,10 +85,15 @@ const (
 
 // newOrderer returns an orderer that buffers about maxBytes in memory. The caller must close it.
 func newOrderer(account *memory.Account, disk *spill.Account, maxBytes int64) *orderer {
-	sorter := func() *extsort.Sorter {
+	sorter := sorters(account, disk, maxBytes)
+	return &orderer{halves: sorter(), values: sorter(), held: sorter(), result: sorter()}
+}
+
+// sorters returns a function that creates the sorters of a stream. About four of them are full at a time.
+func sorters(account *memory.Account, disk *spill.Account, maxBytes int64) func() *extsort.Sorter {
+	return func() *extsort.Sorter {
 		return extsort.New(account, disk, inject.Shrink(inject.ReadChunks, maxBytes/4, 4<<10))
 	}
-	return &orderer{halves: sorter(), values: sorter(), held: sorter(), result: sorter()}
 }
 
 func (o *orderer) close() {
@@ -194,13 +214,13 @@ func uniqueValue(ctx context.Context, x *globalindex.Index, row []datum.Datum) o
 // addResult gives a change its final place. Changes without an order surround the others: deletes come first, then updates, and
 // inserts last. Older tables get their inserts first and their deletes last, which suits most foreign keys.
 func (o *orderer) addResult(ctx context.Context, r *relation, c rowChange) error {
-	event, phase, table, rank := catalog.UpdateEvent, byte(1), uint32(r.table.OID), uint64(c.order)
+	phase, table, rank := byte(1), uint32(r.table.OID), uint64(c.order)
 	if len(c.new) == 0 {
-		event, phase, table = catalog.DeleteEvent, 0, ^table
+		phase, table = 0, ^table
 	} else if len(c.old) == 0 {
-		event, phase, rank = catalog.InsertEvent, 2, cmp.Or(rank, math.MaxUint64)
+		phase, rank = 2, cmp.Or(rank, math.MaxUint64)
 	}
-	if !r.publishes(event) {
+	if !r.publishes(c.event()) {
 		return nil
 	}
 	o.results++
@@ -208,10 +228,10 @@ func (o *orderer) addResult(ctx context.Context, r *relation, c rowChange) error
 	return add(ctx, o.result, append(binary.BigEndian.AppendUint32(key, table), c.id...), c.encode())
 }
 
-// addMessage accepts a transactional message. No other change has its order.
-func (o *orderer) addMessage(ctx context.Context, c rowChange) error {
+// addAt accepts a transactional message or an entry of a change list. place orders the changes with the same rank.
+func (o *orderer) addAt(ctx context.Context, rank uint64, place []byte, c rowChange) error {
 	o.results++
-	return add(ctx, o.result, append(binary.BigEndian.AppendUint64(nil, uint64(c.order)), c.id...), c.encode())
+	return add(ctx, o.result, append(binary.BigEndian.AppendUint64(nil, rank), place...), c.encode())
 }
 
 // relationOf returns the relation of a change that add has accepted.

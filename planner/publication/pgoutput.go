@@ -36,9 +36,9 @@ func appendCommit(dst []byte, at hlc.Timestamp) []byte {
 }
 
 // describe returns the Type messages and the Relation message that must precede the changes of r.
-func describe(snap *catalog.Snapshot, r *relation) (messages [][]byte) {
+func describe(snap *catalog.Snapshot, r *relation) (messages []string) {
 	t := r.table
-	m := appendString(appendString(appendUint32([]byte{'R'}, r.sentAs.OID), snap.SchemaName(r.sentAs.Schema)), r.sentAs.Name)
+	m := appendString(appendString(appendUint32([]byte{'R'}, r.sentAs.OID), r.sentAs.Schema), r.sentAs.Table)
 	m = binary.BigEndian.AppendUint16(append(m, r.identity.Code()), uint16(len(r.columns)))
 	for _, i := range r.columns {
 		c, flags := &t.Columns[i], byte(0)
@@ -49,10 +49,10 @@ func describe(snap *catalog.Snapshot, r *relation) (messages [][]byte) {
 		m = appendUint32(appendUint32(appendString(append(m, flags), c.Name), declared.OID), declared.Mod)
 		if declared.OID >= firstUserType {
 			schema, name := typeName(snap, c)
-			messages = append(messages, appendString(appendString(appendUint32([]byte{'Y'}, declared.OID), schema), name))
+			messages = append(messages, string(appendString(appendString(appendUint32([]byte{'Y'}, declared.OID), schema), name)))
 		}
 	}
-	return append(messages, m)
+	return append(messages, string(m))
 }
 
 // typeName returns the name of a column's type, or of the base type for a domain. The schema is empty for pg_catalog.
@@ -71,9 +71,29 @@ func typeName(snap *catalog.Snapshot, c *catalog.Column) (schema, name string) {
 	return snap.SchemaName(d.Schema), d.Name
 }
 
-func appendTruncate(dst []byte, list []*relation) []byte {
-	dst = append(appendUint32(append(dst, 'T'), len(list)), 0) // the list is complete, and sequences are not published
-	for _, r := range list {
+// truncation is the content of a Truncate message.
+type truncation struct {
+	relations                []*relation
+	cascade, restartIdentity bool
+}
+
+// add lists a relation, unless another subtable has listed the same root.
+func (t *truncation) add(r *relation) {
+	if !slices.ContainsFunc(t.relations, func(other *relation) bool { return other.sentAs.OID == r.sentAs.OID }) {
+		t.relations = append(t.relations, r)
+	}
+}
+
+func appendTruncate(dst []byte, t *truncation) []byte {
+	options := byte(0)
+	if t.cascade {
+		options |= 1
+	}
+	if t.restartIdentity {
+		options |= 2
+	}
+	dst = append(appendUint32(append(dst, 'T'), len(t.relations)), options)
+	for _, r := range t.relations {
 		dst = appendUint32(dst, r.sentAs.OID)
 	}
 	return dst

@@ -2,23 +2,22 @@ package publication
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
-	"github.com/ssmr/ssmr/internal/lib/persistent"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
-	"github.com/ssmr/ssmr/planner/subtable"
 )
 
-// relation is a published table, as of one catalog.
+// relation is a published table, as a stream sends it.
 type relation struct {
 	table  *catalog.Table
 	events catalog.TriggerEvents
-	sentAs *catalog.Table // table, or the divided table above it that the client sees instead
+	sentAs changelist.Name // table, or the divided table above it that the client sees instead
 	// columns are sent, and key is the part of them that identifies a row.
 	columns, key []int
 	// Each column that has not been dropped is visible or hidden.
@@ -27,113 +26,54 @@ type relation struct {
 	unique          []*globalindex.Index
 
 	decoder *changelog.RowDecoder
-	// retyped has the previous types of the columns whose types the current transaction has changed.
+	// retyped has the previous types of the columns whose types the current transaction has changed. Only net effects have them.
 	retyped map[int]datum.Type
-	// announced is true once the client is known to have the relation's description.
-	announced bool
+	// description has the messages that describe the relation. It is nil until they are needed.
+	description []string
 }
 
 func (r *relation) publishes(events catalog.TriggerEvents) bool { return r.events&events == events }
 
-// rules says what the publications of a stream send of a transaction.
-type rules struct {
-	source  *changelog.Transaction
-	catalog *catalog.Snapshot // source.After, restricted to the stream's database
-	// publications omits those that did not exist at the time.
-	publications []*catalog.Publication
-	relations    map[object.TableID]*relation // a cache; nil for objects that are not sent
-}
-
-func newRules(tx *changelog.Transaction, database object.OID, names []string) *rules {
-	r := &rules{source: tx, catalog: tx.After.ForDatabase(database), relations: make(map[object.TableID]*relation)}
-	for _, name := range names {
-		if d := r.catalog.Publication(name); d != nil {
-			r.publications = append(r.publications, d.Publication)
-		}
-	}
-	return r
-}
-
-// applyTo reports whether the rules are also those of another transaction.
-func (r *rules) applyTo(tx *changelog.Transaction) bool {
-	return r != nil && r.source.Before == tx.Before && r.source.After == tx.After
-}
-
-// relation returns the relation of an object, or nil if the transaction's changes of that object are not sent.
-func (r *rules) relation(id object.TableID) (*relation, error) {
-	rel, known := r.relations[id]
-	if t := r.catalog.Tables.Get(id); !known && t != nil {
-		var err error
-		if rel, err = r.newRelation(t); err != nil {
-			return nil, err
-		}
-		r.relations[id] = rel
-	}
-	return rel, nil
-}
-
-// truncated returns the relations that the transaction has emptied, if that is published. They are sorted by OID.
-func (r *rules) truncated() (list []*relation, err error) {
-	for old, now := range persistent.Diff(r.source.Before.Tables, r.source.After.Tables) {
-		if old != nil || r.source.Before.TableByOID(now.OID) == nil {
+// newRelation combines the memberships of t in the given publications. It returns nil if there are none.
+func newRelation(t *catalog.Table, published changelist.Relation, publications []string) (_ *relation, err error) {
+	var rel *relation
+	var root changelist.Root // the highest one
+	for _, m := range published.Memberships {
+		switch {
+		case !slices.Contains(publications, m.Publication):
 			continue
-		}
-		rel, err := r.relation(now.ID)
-		if err != nil {
-			return nil, err
-		}
-		if rel == nil || !rel.publishes(catalog.TruncateEvent) {
-			continue
-		}
-		// As in PostgreSQL, a client that sees a divided table learns only of the truncation of the whole table.
-		old := r.source.Before.TableByOID(rel.sentAs.OID)
-		isListed := slices.ContainsFunc(list, func(other *relation) bool { return other.sentAs == rel.sentAs })
-		if old != nil && old.ID != rel.sentAs.ID && old.Rewrites == rel.sentAs.Rewrites && !isListed {
-			list = append(list, rel)
-		}
-	}
-	slices.SortFunc(list, func(a, b *relation) int { return int(a.table.OID) - int(b.table.OID) })
-	return list, nil
-}
-
-func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
-	before := r.source.Before.TableByOID(t.OID)
-	if before != nil && before.Rewrites != t.Rewrites {
-		return nil, nil
-	}
-	rel, published := &relation{table: t}, false
-	for _, p := range r.publications {
-		list, ok := r.catalog.Publishes(p, t)
-		if !ok {
-			continue
-		}
-		columns := sentColumns(t, list)
-		if published && !slices.Equal(columns, rel.columns) {
+		case rel == nil:
+			rel = &relation{table: t, sentAs: published.Name, columns: m.Columns}
+		case !slices.Equal(m.Columns, rel.columns):
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot use different column lists for table \"%s.%s\" in different publications",
-				r.catalog.SchemaName(t.Schema), t.Name)
+				published.Name.Schema, published.Name.Table)
 		}
-		rel.columns, rel.events, published = columns, rel.events|p.Events, true
+		rel.events |= m.Events
+		if m.Root != nil && m.Root.Height > root.Height {
+			root = *m.Root
+		}
 	}
-	if !published {
+	if rel == nil {
 		return nil, nil
 	}
-	if rel.sentAs = r.sentAs(t); rel.sentAs != t {
-		rel.columns = subtable.Renumber(sentColumns(rel.sentAs, nil), subtable.Columns(rel.sentAs, t))
+	if root.Height > 0 {
+		rel.sentAs, rel.columns = root.Name, root.Columns
+	}
+	if slices.ContainsFunc(rel.columns, func(c int) bool { return c < 0 || c >= len(t.Columns) }) {
+		return nil, fmt.Errorf("%w: table %q lacks a published column", changelist.ErrMalformed, t.Name)
 	}
 	rel.key, _ = t.IdentityKey()
-	if rel.identity = t.ReplicaIdentity; rel.key == nil || slices.ContainsFunc(rel.key, func(c int) bool { return !slices.Contains(rel.columns, c) }) {
+	rel.identity = t.ReplicaIdentity
+	if !changelist.ContainsKey(rel.columns, rel.key) {
 		rel.key, rel.identity = rel.columns, catalog.FullIdentity
 	}
-	rel.retyped = make(map[int]datum.Type)
 	for i := range t.Columns {
 		switch c := &t.Columns[i]; {
 		case c.Dropped:
 		case c.Hidden:
 			rel.hidden = append(rel.hidden, i)
 		default:
-			if rel.visible = append(rel.visible, i); before != nil && i < len(before.Columns) && !before.Columns[i].Type.Is(c.Type) {
-				rel.retyped[i] = before.Columns[i].Type
-			}
+			rel.visible = append(rel.visible, i)
 		}
 	}
 	for i := range t.Indexes {
@@ -149,25 +89,14 @@ func (r *rules) newRelation(t *catalog.Table) (_ *relation, err error) {
 	return rel, err
 }
 
-// sentAs returns the highest table above t that a publication with publish_via_partition_root includes, or else t.
-func (r *rules) sentAs(t *catalog.Table) *catalog.Table {
-	highest := t
-	for _, p := range r.publications {
-		if root := r.catalog.PublishedRoot(p, highest); root != nil && p.ViaRoot {
-			highest = root
+// noteRetyped fills retyped, given the table's descriptor before the transaction.
+func (r *relation) noteRetyped(before *catalog.Table) {
+	r.retyped = make(map[int]datum.Type)
+	for _, i := range r.visible {
+		if i < len(before.Columns) && !before.Columns[i].Type.Is(r.table.Columns[i].Type) {
+			r.retyped[i] = before.Columns[i].Type
 		}
 	}
-	return highest
-}
-
-// sentColumns returns the columns of a column list, or for nil all that are neither hidden nor generated.
-func sentColumns(t *catalog.Table, list []int) (columns []int) {
-	for i := range t.Columns {
-		if c := &t.Columns[i]; !c.Hidden && !c.Dropped && c.Generated == nil && (list == nil || slices.Contains(list, i)) {
-			columns = append(columns, i)
-		}
-	}
-	return columns
 }
 
 // decode returns the values of a change's rows. They are nil for an absent row. The old row has the types from before the transaction.

@@ -1,13 +1,14 @@
 package publication
 
 import (
-	"bytes"
 	"context"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -53,7 +54,7 @@ func (s *Slots) Stream(ctx context.Context, c *Command, cfg StreamConfig) error 
 	}
 	sn := &sender{
 		catalog: cfg.Catalog, database: s.Database, publications: c.Publications, encoder: rowEncoder{binary: c.Binary, format: cfg.Format},
-		messages: c.Messages, described: make(map[object.OID]string),
+		messages: c.Messages, described: make(map[object.OID][]string),
 	}
 	if err := sn.checkPublications(ctx); err != nil {
 		return err
@@ -61,6 +62,8 @@ func (s *Slots) Stream(ctx context.Context, c *Command, cfg StreamConfig) error 
 	sn.reader, sn.orderer = lease.NewReader(start, cfg.Memory), newOrderer(cfg.Memory, cfg.Disk, cfg.WorkMem)
 	defer sn.reader.Close()
 	defer sn.orderer.close()
+	sn.lists = newListReader(sn.orderer, sorters(cfg.Memory, cfg.Disk, cfg.WorkMem))
+	defer sn.lists.close()
 	sn.link = newLink(cfg, lease, s.Log.Clock(), start)
 	return sn.link.run(ctx, sn.run)
 }
@@ -87,13 +90,14 @@ type sender struct {
 
 	reader  *changelog.Reader
 	orderer *orderer
+	lists   *listReader
 	encoder rowEncoder
 	link    *link
 
-	described map[object.OID]string // the last description that was sent of each table
-	timestamp hlc.Timestamp         // of the transaction that is being sent
-	next      LSN                   // the position of its next change
-	held      *catalog.Message      // see addMessage
+	described map[object.OID][]string // the last description that was sent of each table
+	timestamp hlc.Timestamp           // of the transaction that is being sent
+	next      LSN                     // the position of its next change
+	held      *catalog.Message        // see addMessage
 }
 
 // checkPublications fails if the latest catalog lacks one of the publications. The stream would otherwise let the client confirm
@@ -134,8 +138,8 @@ func (s *sender) adoptRules(ctx context.Context, tx *changelog.Transaction) erro
 		return nil
 	}
 	s.orderer.rules = newRules(tx, s.database, s.publications)
-	maps.DeleteFunc(s.described, func(table object.OID, _ string) bool { return tx.After.TableByOID(table) == nil })
-	if len(s.orderer.rules.publications) == len(s.publications) {
+	maps.DeleteFunc(s.described, func(table object.OID, _ []string) bool { return tx.After.TableByOID(table) == nil })
+	if s.orderer.rules.hasAllPublications() {
 		return nil
 	}
 	if err := s.catalog.Refresh(ctx); err != nil { // the node's copy may be older than the transaction
@@ -150,28 +154,19 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 		return err
 	}
 	s.timestamp = tx.Timestamp
-	for {
-		c, err := s.reader.Change(ctx)
-		if err != nil {
-			return err
-		}
-		if c == nil {
-			break
-		}
-		add := s.orderer.add
-		if c.ID.Table() == catalog.MessageTableID {
-			add = s.addMessage
-		}
-		if err := add(ctx, rowChange{c.ID, c.Old, c.New, c.Order}); err != nil {
-			return err
-		}
+	if err := s.readChanges(ctx); err != nil {
+		return err
 	}
-	truncated, err := s.orderer.rules.truncated()
+	listed, err := s.lists.finish(ctx)
+	if err != nil {
+		return err
+	}
+	truncated, err := s.orderer.rules.truncated(listed)
 	if err != nil {
 		return err
 	}
 	changes, err := s.orderer.finish(ctx)
-	if len(truncated) > 0 {
+	if len(truncated.relations) > 0 {
 		changes++
 	}
 	if err == nil {
@@ -182,8 +177,8 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 	}
 	s.next = firstChange(tx.Timestamp, changes)
 	err = s.link.send(ctx, s.next, 0, func(b []byte) []byte { return appendBegin(b, tx.Timestamp) })
-	if err == nil && len(truncated) > 0 {
-		err = s.send(ctx, 0, func(b []byte) []byte { return appendTruncate(b, truncated) }, truncated...)
+	if err == nil && len(truncated.relations) > 0 {
+		err = s.sendTruncation(ctx, truncated)
 	}
 	if err != nil {
 		return err
@@ -194,7 +189,30 @@ func (s *sender) sendTransaction(ctx context.Context, tx *changelog.Transaction)
 	return s.link.finish(ctx, tx.Timestamp, 0, func(b []byte) []byte { return appendCommit(b, tx.Timestamp) })
 }
 
-// sendChange sends a row change or a transactional message.
+// readChanges collects the records of the current transaction.
+func (s *sender) readChanges(ctx context.Context) error {
+	for {
+		c, err := s.reader.Change(ctx)
+		if c == nil {
+			return err
+		}
+		switch change := (rowChange{id: c.ID, old: c.Old, new: c.New, order: c.Order}); {
+		case c.ID.Table() == catalog.MessageTableID:
+			err = s.addMessage(ctx, change)
+		case c.Order != command.InChangeList:
+			err = s.orderer.add(ctx, change)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (s *sender) sendTruncation(ctx context.Context, t *truncation) error {
+	return s.send(ctx, 0, func(b []byte) []byte { return appendTruncate(b, t) }, t.relations...)
+}
+
+// sendChange sends a row change, a transactional message, or a TRUNCATE of a change list.
 func (s *sender) sendChange(ctx context.Context, c rowChange) error {
 	if c.id.Table() == catalog.MessageTableID {
 		m, err := catalog.DecodeMessage(c.new)
@@ -205,6 +223,13 @@ func (s *sender) sendChange(ctx context.Context, c rowChange) error {
 		return s.send(ctx, int64(len(m.Content)), func(b []byte) []byte { return appendMessage(b, at, m) })
 	}
 	r := s.orderer.relationOf(c)
+	if c.listed != 0 {
+		target := s.lists.targetOf(c)
+		if target.truncation != nil {
+			return s.sendTruncation(ctx, target.truncation)
+		}
+		r = target.relation
+	}
 	before, after, err := r.decode(c)
 	if err != nil {
 		return err
@@ -226,17 +251,14 @@ func (s *sender) send(ctx context.Context, minBytes int64, message func([]byte) 
 
 // announce describes a relation if its description has changed.
 func (s *sender) announce(ctx context.Context, r *relation) error {
-	if r.announced && r.sentAs == r.table { // subtables that share a description may differ in their replica identities
+	if r.description == nil {
+		r.description = describe(s.orderer.rules.catalog, r)
+	}
+	if slices.Equal(s.described[r.sentAs.OID], r.description) {
 		return nil
 	}
-	r.announced = true
-	messages := describe(s.orderer.rules.catalog, r)
-	all := string(bytes.Join(messages, nil))
-	if s.described[r.sentAs.OID] == all {
-		return nil
-	}
-	s.described[r.sentAs.OID] = all
-	for _, m := range messages { // as in PostgreSQL, they have no position
+	s.described[r.sentAs.OID] = r.description
+	for _, m := range r.description { // as in PostgreSQL, they have no position
 		if err := s.link.send(ctx, 0, 0, func(b []byte) []byte { return append(b, m...) }); err != nil {
 			return err
 		}

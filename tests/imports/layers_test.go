@@ -34,7 +34,7 @@ var layers = map[string][][]string{
 		{""},
 	},
 	"planner/execute": {
-		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation"},
+		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation", "changelist"},
 		{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},
 		{"rwset"},
 		{"routing"},

@@ -28,6 +28,8 @@ type Set struct {
 	adopted   []catalog.ReferencingKey // the followed keys whose committed orphans may gain a parent
 	// Columns are the columns whose old and new values partitions return for each row, in ascending order.
 	Columns []int
+	// Published means that the changes belong in the transaction's change list. Columns then has all columns.
+	Published bool
 }
 
 // Waives reports whether rows may lack the parents that k names. They are then only regrouped.

@@ -312,7 +312,13 @@ func (dx *executor) truncate(ctx context.Context, t *plan.Truncate) error {
 		return err
 	}
 	defer release()
-	truncate := func() error { return dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)) }
+	truncate := func() error {
+		emptied := dx.tablesOf(t.Spec.Tables)
+		if err := dx.finish(ctx, dx.schema().TruncateTables(ctx, t.Spec)); err != nil || dx.Tx == nil {
+			return err
+		}
+		return dx.Tx.Changes.AddTruncation(ctx, emptied, t.Cascade, t.Spec.RestartIdentity)
+	}
 	if err := dx.writer.WithTruncateTriggers(ctx, dx.tablesOf(t.Spec.Tables), truncate); err != nil {
 		return err
 	}

@@ -199,9 +199,21 @@ func replyFields(c *codec, r *Reply) {
 		return &s, in.Done()
 	})
 	optional(c, &r.Txn, txnFields)
-	if r.RowsRead != 0 || c.decodes && c.in.Len() > 0 { // version 12 ends before this field
+	hasChanges := r.Txn != nil && len(r.Txn.Changes) > 0
+	if r.RowsRead != 0 || hasChanges || c.decodes && c.in.Len() > 0 { // version 12 ends before this field
 		number(c, &r.RowsRead)
 	}
+	if hasChanges || r.Txn != nil && c.decodes && c.in.Len() > 0 { // version 13 ends before this field
+		list(c, &r.Txn.Changes, changeFields)
+	}
+}
+
+func changeFields(c *codec, r *RowChange) {
+	number(c, &r.Table)
+	number(c, &r.Partition)
+	boolean(c, &r.BeginsStep)
+	text(c, &r.Old)
+	text(c, &r.New)
 }
 
 func txnFields(c *codec, t *TxnState) {

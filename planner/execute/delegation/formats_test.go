@@ -27,6 +27,9 @@ func TestFormats(t *testing.T) {
 			[]object.LocationVersion{object.LocationVersion(n + 2), object.LocationVersion(n + 3)},
 		}
 	})
+	changes := []RowChange{{Table: 7, Partition: 2, BeginsStep: true, Old: "old", New: "new"}, {Table: 8, New: "row"}}
+	formattest.Binary(g, "reply with a change list", &Reply{Txn: &TxnState{Data: sampleData(), Changes: changes}}, formattest.Appender(AppendReply), DecodeReply)
+	formattest.Skip(g, func(s *TxnState) []any { return []any{&s.Changes} })
 	formattest.Binary(g, "session of a delegated statement", formattest.Fill[*Session](g), formattest.Appender(AppendSession), DecodeSession)
 	formattest.Binary(g, "delegated statement", formattest.Fill[*Request](g), formattest.Appender(AppendRequest), DecodeRequest)
 	formattest.Binary(g, "reply with the rows read", &Reply{RowsRead: 300}, formattest.Appender(AppendReply), DecodeReply)

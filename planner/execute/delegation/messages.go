@@ -147,6 +147,16 @@ type TxnState struct {
 	Modes                                     []ConstraintMode
 	// Related has the locks that foreign keys need on tables. Only the session's node can take them.
 	Related []TableLock
+	// Changes has the statement's part of the change list. Only a reply has it, and it needs format.EveryChange.
+	Changes []RowChange
+}
+
+// RowChange is a changelist.Entry.
+type RowChange struct {
+	Table      object.OID
+	Partition  object.PartitionID
+	BeginsStep bool
+	Old, New   string
 }
 
 // ReadsAndWrites is a part of a read/write set.

@@ -220,7 +220,7 @@ func (in *insertExecution) create(ctx context.Context, c *constraint.Set) error 
 	}
 	in.output.wanted = n.Returning || c != nil
 	program := n.Program.PushdownExpr
-	if (n.Returning || in.sink != nil) && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
+	if (n.Returning || in.sink != nil || c != nil && c.Published) && len(in.Items) > 1 && (n.Conflict == command.ConflictSkips || program.ConflictFilter != nil) {
 		// ON CONFLICT may skip some rows, so an output row's position does not identify its input row. Return the
 		// primary keys too, so that the RETURNING rows can be put in statement order.
 		program.Project, in.output.keyColumns = projection.WithKey(program.Project, n.Table), len(n.Table.PrimaryKey)

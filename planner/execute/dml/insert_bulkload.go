@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -43,6 +44,9 @@ type bulkLoader struct {
 	held   memory.Reservation // memory of in.newRows
 	disk   memory.Reservation // buffer memory of loads
 	ownTxn bool               // true if the loader started the statement's transaction
+	// published is true if the rows are in the transaction's change list, after listedFrom, although it has not adopted them yet.
+	published  bool
+	listedFrom queue.Position
 }
 
 // enableBulkLoad allows the rows to become a bulk load, unless the statement must see or return each row that it writes.
@@ -119,6 +123,8 @@ func (l *bulkLoader) begin() error {
 	if l.ownTxn = wr.Tx == nil; l.ownTxn {
 		wr.BeginOwnTxn(txn.Serializable)
 	}
+	l.published = wr.publishes(t)
+	l.listedFrom = wr.Tx.Changes.End()
 	l.loads = []*txn.BulkLoad{wr.Tx.Buffer.BeginBulkLoad(t, nil)}
 	for i := range t.Indexes {
 		if x := &t.Indexes[i]; x.CreatesEntries() {
@@ -187,6 +193,11 @@ func (l *bulkLoader) spillRows(ctx context.Context) error {
 	for i := range in.Items {
 		it := &in.Items[i]
 		l.rows = append(l.rows, spilled.Row{ID: it.ID, At: it.Place().Location, Row: it.Row})
+		if l.published {
+			if err := in.wr.publish(ctx, txn.RowChange{Table: in.n.Table, Partition: it.Partition, New: it.Row}); err != nil {
+				return err
+			}
+		}
 	}
 	return l.loads[0].Add(ctx, l.rows)
 }
@@ -262,6 +273,7 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 		wr.Tx.Buffer.YieldDuringCommit()
 		return wr.Tx.Buffer.Adopt(l.loads...)
 	})
+	l.published = l.published && err != nil
 	if err == nil && l.ownTxn {
 		err = routing.RestartOnDeadlock(wr.Tx.Commit(ctx))
 	}
@@ -274,6 +286,9 @@ func (l *bulkLoader) finish(ctx context.Context) error {
 
 // close releases everything that was not handed to the transaction.
 func (l *bulkLoader) close() {
+	if l.published {
+		l.in.wr.Tx.Changes.Truncate(l.listedFrom)
+	}
 	for _, one := range l.loads {
 		one.Rows.Release()
 	}

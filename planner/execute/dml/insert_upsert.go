@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -86,16 +87,15 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 			order = append(order, false)
 		}
 	}
-	if err := found.write(ctx); err != nil {
-		return err
-	}
-	updated := wr.Affected
-	create := &plan.Insert{Table: t, Returning: n.Returning}
-	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
-	create.Program.LazyParams = n.Program.LazyParams
-	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
-	in.n, in.newRows, wr.Rows = create, missing, nil
-	if err := in.write(ctx, in.observedBy(collectInto(&events.inserted, in.triggers.insert), wr, t, command.Create, nil)); err != nil {
+	var updated int64
+	err = publishInOrder(ctx, wr, order, func(c txn.RowChange) bool { return c.Old == nil }, func() error {
+		if err := found.write(ctx); err != nil {
+			return err
+		}
+		updated = wr.Affected
+		return in.createMissing(ctx, missing, collectInto(&events.inserted, in.triggers.insert))
+	})
+	if err != nil {
 		return err
 	}
 	if err := events.queue(ctx, order); err != nil {
@@ -107,6 +107,17 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 	}
 	wr.Rows = &upsertReturningRows{order: order, updated: found.returned, created: wr.Rows}
 	return nil
+}
+
+// createMissing creates the rows of an upsert that have no conflict.
+func (in *insertExecution) createMissing(ctx context.Context, rows []plan.InsertedRow, sink rowSink) error {
+	wr, n := in.wr, in.n
+	create := &plan.Insert{Table: n.Table, Returning: n.Returning}
+	create.Program.Project, create.Program.UsesParams, create.Program.Volatile = n.Program.Project, n.Program.UsesParams, n.Program.Volatile
+	create.Program.LazyParams = n.Program.LazyParams
+	create.Program.Encoded = command.EncodePushdownExpr(&create.Program.PushdownExpr)
+	in.n, in.newRows, wr.Rows = create, rows, nil
+	return in.write(ctx, in.observedBy(sink, wr, n.Table, command.Create, nil))
 }
 
 // upsertReturningRows interleaves the RETURNING rows of inserted and updated rows in statement order.

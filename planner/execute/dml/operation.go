@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/recording"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/rule"
@@ -85,12 +86,15 @@ func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Tab
 // finish runs after a write. It enforces constraints, sets the affected row count and queues relocations. The others
 // argument lists the rows that the statement changed through other writes. c may be nil.
 func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.Set, others []constraint.RowChange) error {
+	if wr.Tx != nil && (c == nil || !c.Published) && wr.Purpose != stmt.TableRewrite && wr.Tx.Changes.Tracks(w.Table) {
+		return errPublishedMeanwhile(w.Table)
+	}
 	if c != nil {
 		changes, err := w.changes(ctx, c)
 		if err != nil {
 			return err
 		}
-		if w.sink != nil || w.cmd.Kind == command.Create && len(c.Keys) > 0 && len(changes) > 1 { // parents are locked in this order
+		if w.sink != nil || c.Published || w.cmd.Kind == command.Create && len(c.Keys) > 0 && len(changes) > 1 { // parents are locked in this order
 			if changes, err = inStatementOrder(ctx, c.Table, changes, w.output.rows); err != nil {
 				return err
 			}
@@ -100,6 +104,11 @@ func (w *writeOperation) finish(ctx context.Context, wr *Writer, c *constraint.S
 			return err
 		}
 		wr.lockWait = command.LockWaits // the write can no longer be repeated
+		if c.Published {
+			if err := wr.publishRows(ctx, c.Table, changes); err != nil {
+				return err
+			}
+		}
 		if w.sink != nil {
 			if err := w.sink(ctx, changes); err != nil {
 				return err
@@ -351,11 +360,13 @@ func (w *writeOperation) record() {
 }
 
 // observedBy sets the sink of a write to t, which may be nil, and returns the constraints that the write affects. The result
-// is nil if neither the sink nor a constraint needs the changed rows.
+// is nil unless the sink, a constraint or the change list needs the changed rows.
 func (w *writeOperation) observedBy(sink rowSink, wr *Writer, t *catalog.Table, kind command.WriteKind, set []command.Assignment) *constraint.Set {
-	c := wr.Constraints.AffectedBy(t, kind, set)
-	if w.sink = sink; sink != nil {
-		return c.WithAllColumns(t)
+	c, published := wr.Constraints.AffectedBy(t, kind, set), wr.publishes(t)
+	w.sink = sink
+	if sink != nil || published {
+		c = c.WithAllColumns(t)
+		c.Published = published
 	}
 	return c
 }

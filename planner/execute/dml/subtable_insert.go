@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
@@ -15,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
@@ -57,6 +59,7 @@ type rowRouter struct {
 
 	targets map[*catalog.Table]*routedRows
 	pending []*routedRows // the targets that have rows
+	order   []object.OID  // the subtable of each of those rows
 	size    int64         // of those rows
 }
 
@@ -100,6 +103,7 @@ func (r *rowRouter) add(ctx context.Context, row []datum.Datum) error {
 	}
 	size := stmt.RowOverhead + operator.RowBytes(row)
 	to.rows, r.size = append(to.rows, row), r.size+size
+	r.order = append(r.order, t.OID)
 	if input := r.wr.Settings.Input; input != nil {
 		to.positions = append(to.positions, input.Position())
 	}
@@ -140,14 +144,26 @@ func (r *rowRouter) target(ctx context.Context, t *catalog.Table) (_ *routedRows
 
 // flush inserts the pending rows.
 func (r *rowRouter) flush(ctx context.Context) error {
-	for _, to := range r.pending {
-		if err := r.result.write(ctx, r.wr, func() error { return r.write(ctx, to) }); err != nil {
-			return r.wr.NoteError(to.n.Table, err)
+	write := func() error {
+		for _, to := range r.pending {
+			if err := r.result.write(ctx, r.wr, func() error { return r.write(ctx, to) }); err != nil {
+				return r.wr.NoteError(to.n.Table, err)
+			}
+			to.rows, to.positions = nil, nil
 		}
-		to.rows, to.positions = nil, nil
+		return nil
+	}
+	var err error
+	if len(r.pending) > 1 { // then no trigger writes in between
+		err = publishInOrder(ctx, r.wr, r.order, func(c txn.RowChange) object.OID { return c.Table.OID }, write)
+	} else {
+		err = write()
+	}
+	if err != nil {
+		return err
 	}
 	r.wr.release(r.size)
-	r.pending, r.size = r.pending[:0], 0
+	r.pending, r.order, r.size = r.pending[:0], r.order[:0], 0
 	return nil
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/routine"
 )
@@ -31,6 +32,9 @@ type Writer struct {
 	// lockWait is the wait policy for new rows and index entries. It is LockFails only within insertExecution.tryPass.
 	lockWait       command.LockWaitPolicy
 	hidesOwnWrites bool // see hideOwnWrites
+
+	listedAs    *txn.Statement   // identifies the statement in the change list; nil until its first change
+	heldChanges *[]txn.RowChange // nil except within publishInOrder
 }
 
 // Init starts a zero writer and its statement.

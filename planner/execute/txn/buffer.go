@@ -30,6 +30,10 @@ type Buffer struct {
 	// residentBytes is the size of the set that the latest eviction has left.
 	residentBytes int64
 	yields        bool // see YieldDuringCommit
+	// loadedPartition has an object of the first bulk load. It is 0 if there is none.
+	loadedPartition object.PartitionID
+	// piecePartitions lists the partitions that receive pieces of the change list.
+	piecePartitions []object.PartitionID
 }
 
 // isUnused reports whether the transaction has recorded no read, write, row lock or schema change.

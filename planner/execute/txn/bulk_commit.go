@@ -21,7 +21,7 @@ type bulkCommit struct {
 	spans []command.Span
 	// concernsOracle is true if a write must be reported to the oracle after the commit.
 	concernsOracle bool
-	tables         []*catalog.Table // the tables of spans
+	tables         []*catalog.Table // the tables of spans, except catalog.MessageTable
 	// redirectedTo lists the partitions to which an earlier attempt would have sent rows, although they were not participants.
 	redirectedTo []object.PartitionID
 }
@@ -41,7 +41,9 @@ func (buf *Buffer) newBulkCommit() *bulkCommit {
 			s = command.Span{Start: table.GroupPrefix(s.Start), End: command.GroupSpan(table.ID, table.GroupPrefix(s.End)).End}
 		}
 		c.spans = append(c.spans, s)
-		c.tables = append(c.tables, table)
+		if table.ID != catalog.MessageTableID {
+			c.tables = append(c.tables, table)
+		}
 	}
 	if c.spans == nil {
 		return nil
@@ -64,10 +66,12 @@ func (c *committer) lockSpilled(ctx context.Context) (err error) {
 	}
 	// Otherwise the escalations below would release the locks of new rows instead of replacing them by ranges.
 	c.locks.UnmarkInserted()
-	for i, table := range c.bulk.tables {
-		if c.tables.HasSoleAccess(table) {
+	for i, span := range c.bulk.spans {
+		switch table := c.bulk.tableOf(span); {
+		case table.ID == catalog.MessageTableID: // no other transaction knows these ids
+		case c.tables.HasSoleAccess(table):
 			err = c.locks.LockEverywhere(ctx, c.bulk.spans[i:i+1], command.ForUpdate, table)
-		} else {
+		default:
 			err = c.lockInserted(ctx, table)
 		}
 		if err != nil {
@@ -115,7 +119,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 	snap := c.buffer.mgr.deps.Catalog.Catalog()
 	// The participants are fixed before the first row is staged, and the rows' partitions are known only as they are read
 	// from disk. If a row belongs elsewhere, the attempt is aborted and the next one includes that partition.
-	participants := append(c.buffer.mgr.Locks.LatestPartitions(c.tables...), c.redirectedTo...)
+	participants := slices.Concat(c.buffer.mgr.Locks.LatestPartitions(c.tables...), c.buffer.piecePartitions, c.redirectedTo)
 	for _, p := range participants {
 		if !slices.ContainsFunc(whole.Parts, func(s command.ParticipantPart) bool { return s.Partition == p }) {
 			whole.Parts = append(whole.Parts, command.ParticipantPart{Partition: p})
@@ -148,7 +152,8 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		}
 		return err
 	}}
-	whole.BulkLoad.ReservesRanges = snap.Cluster.Has(format.ReservedRanges)
+	// A row that is written in place loses its Effect.Order, so a stream would send it in addition to the change list.
+	whole.BulkLoad.ReservesRanges = snap.Cluster.Has(format.ReservedRanges) && len(c.buffer.state.InChangeList) == 0
 }
 
 // await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a
@@ -158,6 +163,9 @@ func (c *bulkCommit) await(ctx context.Context) {
 		return
 	}
 	for _, span := range c.spans {
+		if span.Start.Table() == catalog.MessageTableID {
+			continue
+		}
 		for _, p := range c.buffer.mgr.Locks.LatestPartitions(c.tableOf(span)) {
 			if _, err := c.buffer.mgr.readFirstKey(ctx, p, c.tableOf(span), span, nil); err != nil {
 				return
@@ -172,8 +180,7 @@ func (c *bulkCommit) finish(ctx context.Context) {
 	mgr := c.buffer.mgr
 	mgr.bulkCommits.Add(1)
 	awaited := false
-	for _, span := range c.spans {
-		t := c.tableOf(span)
+	for _, t := range c.tables {
 		if c.concernsOracle {
 			c.notifyOracle(ctx, t)
 		}

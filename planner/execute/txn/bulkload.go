@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -20,8 +21,9 @@ type BulkLoad struct {
 	Index       *globalindex.Index // the index whose entries are loaded; nil for table rows
 	Rows        *spilled.Rows      // use Add to add rows
 
-	mgr *Manager
-	seq uint64
+	mgr       *Manager
+	seq       uint64
+	partition object.PartitionID // of one of the objects
 }
 
 // BeginBulkLoad returns an empty bulk load for the entries of index n of a table, or for the table's rows if n is nil. CanSpill
@@ -37,6 +39,7 @@ func (buf *Buffer) BeginBulkLoad(table *catalog.Table, n *globalindex.Index) *Bu
 func (l *BulkLoad) Add(ctx context.Context, rows []spilled.Row) error {
 	for i := range rows {
 		rows[i].Seq = l.seq
+		l.partition = rows[i].At.Partition
 	}
 	return l.Rows.Add(ctx, rows)
 }
@@ -120,6 +123,7 @@ func (buf *Buffer) Adopt(loads ...*BulkLoad) error {
 	}
 	for _, l := range loads {
 		if l.Rows.Count() > 0 {
+			buf.loadedPartition = cmp.Or(buf.loadedPartition, l.partition)
 			buf.state.Set.AdoptBulkLoad(buf.memory.TempFile(), l.Rows)
 		}
 	}

@@ -32,7 +32,12 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err := t.RunDeferred(ctx); err != nil {
 		return err
 	}
-	if err := t.writeMessages(ctx, true); err != nil {
+	// The change list may make the transaction spill, and a spilled message would lose its rank. The messages therefore come last.
+	ids := messageIDs{database: t.opts.Database, locks: &t.Locks}
+	if err := t.writeChangeList(ctx, &ids); err != nil {
+		return err
+	}
+	if err := t.writeMessages(ctx, &ids, true); err != nil {
 		return err
 	}
 	err := t.state.CheckIntact()
@@ -94,6 +99,7 @@ type committer struct {
 	tables   *locking.Tables
 	buffer   *Buffer
 	schema   *SchemaChanges
+	changes  *ChangeList
 	revision object.Revision // see Transaction.ChooseRevision
 
 	bulk        *bulkCommit            // nil if there are no spilled writes
@@ -104,7 +110,7 @@ type committer struct {
 func (t *Transaction) newCommitter() committer {
 	return committer{
 		mgr: t.mgr, opts: &t.opts, state: &t.state, catalogs: &t.catalogs, memory: &t.Memory, locks: &t.Locks, tables: &t.tables,
-		buffer: &t.Buffer, schema: &t.Schema, revision: t.revision, bulk: t.Buffer.newBulkCommit(),
+		buffer: &t.Buffer, schema: &t.Schema, changes: &t.Changes, revision: t.revision, bulk: t.Buffer.newBulkCommit(),
 	}
 }
 

@@ -26,7 +26,7 @@ func (c *committer) commitSchema(ctx context.Context) error {
 		return c.commitRowsOnly(ctx)
 	}
 	// This step changes descriptors, so it precedes Prepare, which logs the final changes.
-	if err := c.schema.revealRewrites(ctx); err != nil {
+	if err := c.schema.revealRewrites(ctx, c.changes); err != nil {
 		return err
 	}
 	alone := c.state.Set.Empty() && c.schema.catalogTxn.Bytes() <= maxSingleEntryPublishBytes

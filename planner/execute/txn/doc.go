@@ -17,6 +17,7 @@
 //	keyhistory     the changes of primary keys, for updatable cursors
 //	locking        row, range and table locks
 //	deferred       constraint checks and trigger events that wait for the commit
+//	ChangeList     every change of the published tables, for replication streams
 //	Buffer         spills the read/write set, and routes it to the partitions
 //	ReadView       keeps reads consistent, by validation or with a snapshot (package snapshots)
 //	SchemaChanges  the uncommitted catalog changes

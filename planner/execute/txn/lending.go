@@ -39,6 +39,9 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 	if t.state.Set.Writes() == 0 || len(t.Events.Messages()) > 0 || t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true }) {
 		return nil, 0
 	}
+	if len(t.Changes.tracked) > 0 {
+		return nil, 0
+	}
 	if t.revision != 0 { // the delegate would commit the rows with another xmin than the client has seen
 		return nil, 0
 	}
@@ -116,6 +119,9 @@ func (t *Transaction) AdoptChanges(ctx context.Context, snap *catalog.Snapshot, 
 		if err := t.adoptData(ctx, snap, state, newChecker); err != nil {
 			return err
 		}
+		if err := t.Changes.adopt(ctx, snap, state); err != nil {
+			return err
+		}
 		for i := range state.Data.Part.Effects {
 			e := &state.Data.Part.Effects[i]
 			if table := snap.Tables.Get(e.ID.Table()); table != nil && e.Kind != command.EffectNone {
@@ -153,16 +159,19 @@ func (mgr *Manager) Borrow(ctx context.Context, opts Options, state *delegation.
 		t.Rollback()
 		return Borrowed{}, err
 	}
-	// The marks are taken last, so that Changes and ReleaseNewLocks leave out the borrowed writes and locks.
+	// The marks are taken last, so that Results and ReleaseNewLocks leave out the borrowed writes and locks.
 	return Borrowed{t, t.state.Set.TransferMark(), t.Locks.Count()}, nil
 }
 
-// Changes returns the argument of AdoptChanges for a borrowed transaction, or nil if the changes cannot leave this node.
-func (t Borrowed) Changes() *delegation.TxnState {
+// Results returns the argument of AdoptChanges for a borrowed transaction, or nil if the changes cannot leave this node.
+func (t Borrowed) Results() *delegation.TxnState {
 	state := t.export(t.data)
-	if state != nil {
-		state.Related = t.tables.Related()
+	changes, ok := t.Changes.export(context.Background()) // the list is in memory, and the statement has ended
+	if state == nil || !ok {
+		return nil
 	}
+	state.Related = t.tables.Related()
+	state.Changes = changes
 	return state
 }
 

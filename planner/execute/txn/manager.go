@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
@@ -32,6 +33,8 @@ type Manager struct {
 	deps     Dependencies
 	router   *routing.Router
 	deferred deferred.Node
+
+	latestPublications atomic.Pointer[changelist.Publications]
 
 	spills           atomic.Int64 // evictions from read/write sets
 	bulkCommits      atomic.Int64 // transactions that have committed spilled writes

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"slices"
@@ -8,10 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // Emit adds a logical decoding message to the transaction, after its writes so far. The message becomes a write only at commit,
@@ -27,7 +30,7 @@ func (mgr *Manager) EmitAlone(ctx context.Context, opts Options, prefix, content
 	if err := t.Emit(ctx, prefix, content); err != nil {
 		return 0, err
 	}
-	if err := t.writeMessages(ctx, false); err != nil {
+	if err := t.writeMessages(ctx, &messageIDs{database: opts.Database, locks: &t.Locks}, false); err != nil {
 		return 0, err
 	}
 	c := t.newCommitter()
@@ -36,52 +39,67 @@ func (mgr *Manager) EmitAlone(ctx context.Context, opts Options, prefix, content
 }
 
 // writeMessages adds the transaction's messages to its writes.
-func (t *Transaction) writeMessages(ctx context.Context, transactional bool) error {
+func (t *Transaction) writeMessages(ctx context.Context, ids *messageIDs, transactional bool) error {
 	messages := t.Events.Messages()
 	if len(messages) == 0 {
 		return nil
 	}
-	set, table := t.state.Set, catalog.MessageTable()
+	set, snap, table, p := t.state.Set, t.Catalog(), catalog.MessageTable(), t.messagePartition()
 	set.UseTable(table)
-	ids := messageIDs{snap: t.Catalog(), table: table, database: t.opts.Database, transaction: t.ID().String()}
-	if written := set.Written(); len(written) > 0 {
-		ids.prefer(written[0].Partition)
-	}
 	for i, m := range messages {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
 		}
-		id, row := ids.next(), catalog.Message{Transactional: transactional, Prefix: m.Channel, Content: m.Payload}.Row()
+		var id object.ID
+		if snap.Cluster.Has(format.EveryChange) {
+			id = ids.nextIn(p)
+		} else {
+			id = ids.nextHashedTo(snap, table, p)
+		}
+		row := catalog.Message{Transactional: transactional, Prefix: m.Channel, Content: m.Payload}.Row()
 		set.Read(id, rwset.Place{}, 0, command.UsedColumns{})
 		set.WriteInBatch(id, command.EffectPut, row, m.WriteSeq-1)
 	}
 	return t.Memory.Charge(ctx)
 }
 
-// messageIDs generates the IDs of one transaction's messages. They all belong to one partition, if possible one that the
-// transaction writes anyway. The messages then need no two-phase commit, and stay in the region of the rows.
-type messageIDs struct {
-	snap        *catalog.Snapshot
-	table       *catalog.Table
-	database    object.OID
-	transaction string
-	partition   object.PartitionID // 0 until one is chosen
-	serial      uint64
-}
-
-// prefer chooses a partition, unless it has no hash slots.
-func (g *messageIDs) prefer(p object.PartitionID) {
-	if slices.ContainsFunc(g.snap.Slots, func(l object.Location) bool { return l.Partition == p }) {
-		g.partition = p
+// messagePartition returns a partition that the transaction writes anyway, if possible. Messages in it need no two-phase commit,
+// and stay in the region of the rows.
+func (t *Transaction) messagePartition() object.PartitionID {
+	for _, o := range t.state.Set.Objects() {
+		if o.Kind != command.EffectNone && o.Partition != 0 {
+			return o.Partition
+		}
 	}
+	if p := cmp.Or(t.Buffer.loadedPartition, t.Locks.UsedPartition()); p != 0 {
+		return p
+	}
+	return t.Catalog().SlotPartition(catalog.HashSlot(t.ID().String()))
 }
 
-func (g *messageIDs) next() object.ID {
+// messageIDs generates the IDs of one transaction's rows in catalog.MessageTable.
+type messageIDs struct {
+	database object.OID
+	locks    *locking.Rows
+	serial   uint64
+}
+
+func (g *messageIDs) nextKey() []byte {
+	g.serial++
+	return binary.BigEndian.AppendUint64([]byte(g.locks.Owner().String()), g.serial)
+}
+
+func (g *messageIDs) nextIn(p object.PartitionID) object.ID {
+	return catalog.MessageIDIn(p, g.database, g.nextKey())
+}
+
+// nextHashedTo is nextIn for a cluster without format.EveryChange. It chooses another partition if p has no hash slots.
+func (g *messageIDs) nextHashedTo(snap *catalog.Snapshot, table *catalog.Table, p object.PartitionID) object.ID {
+	if !slices.ContainsFunc(snap.Slots, func(l object.Location) bool { return l.Partition == p }) {
+		p = snap.SlotPartition(0)
+	}
 	for {
-		g.serial++
-		id := catalog.MessageID(g.database, binary.BigEndian.AppendUint64([]byte(g.transaction), g.serial))
-		if home := g.snap.Home(g.table, id).Partition; g.partition == 0 || home == g.partition {
-			g.partition = home
+		if id := catalog.MessageID(g.database, g.nextKey()); snap.Home(table, id).Partition == p {
 			return id
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 // A table rewrite increments catalog.Table.Rewrites, which makes replication streams omit the transaction's changes of that table.
 // If the transaction also changes the rows in another way, the commit restores the old value, and the streams send all changes.
+// They ignore the value for a table in the change list, which has no rewritten rows.
 
 // rowChanges says what a transaction has done to the rows of a table, apart from schema changes. Higher values take precedence.
 type rowChanges uint8
@@ -53,7 +54,7 @@ func (ts *SchemaChanges) Altering(t *catalog.Table) (done func()) {
 func (ts *SchemaChanges) NoteTruncated(table object.OID) { ts.noteRows(table, rowsTruncated) }
 
 // revealRewrites resets Table.Rewrites for the rewritten tables whose rows the transaction has also changed.
-func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
+func (ts *SchemaChanges) revealRewrites(ctx context.Context, changes *ChangeList) error {
 	for _, id := range slices.Sorted(maps.Keys(ts.rows)) {
 		snap := ts.catalogs.Visible()
 		old, now := ts.mgr.deps.Catalog.Catalog().TableByOID(id), snap.TableByOID(id)
@@ -64,7 +65,7 @@ func (ts *SchemaChanges) revealRewrites(ctx context.Context) error {
 		if ts.rows[id] == rowsKept {
 			continue
 		}
-		if now.ID != old.ID && ts.rows[id] == rowsWritten {
+		if now.ID != old.ID && ts.rows[id] == rowsWritten && !changes.Tracks(now) {
 			if err := checkReload(snap.ForDatabase(ts.opts.Database), now); err != nil {
 				return err
 			}

@@ -24,6 +24,7 @@ func (t *Transaction) mark(name string) {
 	t.Schema.savepoint()
 	t.Events.Savepoint()
 	t.Keys.Savepoint()
+	t.Changes.savepoint()
 }
 
 // WithSavepoint calls write and rolls back its changes if it fails, so that a restarted statement does not see its
@@ -63,6 +64,7 @@ func (t *Transaction) RollbackTo(name string) error {
 	t.tables.RollbackTo(savepoints)
 	t.Events.RollbackTo(savepoints)
 	t.Keys.RollbackTo(savepoints)
+	t.Changes.rollbackTo(savepoints)
 	return nil
 }
 
@@ -80,6 +82,7 @@ func (t *Transaction) ReleaseSavepoint(name string) error {
 	t.Schema.release(savepoints)
 	t.Events.Release(savepoints)
 	t.Keys.Release(savepoints)
+	t.Changes.release(savepoints)
 	return nil
 }
 

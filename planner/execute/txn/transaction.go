@@ -104,6 +104,7 @@ type Transaction struct {
 	Memory      txnstate.Memory
 	Deferred    deferred.Checks
 	Triggers    deferred.Triggers
+	Changes     ChangeList
 	Buffer      Buffer
 	Reads       ReadView
 	Schema      SchemaChanges
@@ -134,6 +135,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	t.Memory = txnstate.NewMemory(opts.Memory, opts.Disk, state, catalogs, locks, &t.Keys)
 	t.Deferred = deferred.NewChecks(&mgr.deferred, state, catalogs, memory)
 	t.Triggers = deferred.NewTriggers(&t.Deferred)
+	t.Changes = ChangeList{mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory}
 	t.Buffer = Buffer{mgr: mgr, state: state, catalogs: catalogs, memory: memory, locks: locks, actor: opts.Actor}
 	t.Reads = ReadView{
 		mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, locks: locks, tables: tables, buffer: &t.Buffer,
@@ -181,6 +183,7 @@ func (t *Transaction) end() {
 	t.recording, t.sampled = nil, false
 	t.Deferred.Clear()
 	t.Triggers.Queue = trigger.Deferred{}
+	t.Changes.clear()
 	t.Keys = keyhistory.History{}
 	t.changed = changeCounts{}
 	t.Separations.byKey = nil

@@ -28,20 +28,24 @@ func TestPublications(t *testing.T) {
 		name string
 		run  func(*testing.T, *databases)
 	}{
-		{"statements", testStatements}, {"messages", testMessages}, {"repairs", testRepairs}, {"restart", testRestart},
+		{"statements", testStatements}, {"messages", testMessages}, {"changes", testEveryChange}, {"restart", testRestart},
 		{"snapshot", testExportedSnapshot}, {"slots", testSlots}, {"recvlogical", testRecvlogical}, {"backup", testBackup},
 		{"positions", testPositions}, {"batches", testPositionsInBatches}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
+		{"steps", testStatementOrder}, {"concurrent", testConcurrentPublication}, {"repeated", testRepeatedWork}, {"large", testLargeRows},
 		{"tools", testTools}, {"consumers", testConsumers},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			d := &databases{servers: s, name: test.name}
-			run(t, connect(t, url(s.cluster.Nodes[0].SQL, "postgres")), "CREATE DATABASE "+d.name)
-			run(t, connect(t, url(s.postgres, "postgres")), "CREATE DATABASE "+d.name)
-			d.ssmr, d.pg = connect(t, d.node(0)), connect(t, url(s.postgres, d.name))
-			test.run(t, d)
-		})
+		t.Run(test.name, func(t *testing.T) { test.run(t, s.open(t, test.name)) })
 	}
+}
+
+// open creates a database in both servers.
+func (s servers) open(t *testing.T, name string) *databases {
+	d := &databases{servers: s, name: name}
+	run(t, connect(t, url(s.cluster.Nodes[0].SQL, "postgres")), "CREATE DATABASE "+name)
+	run(t, connect(t, url(s.postgres, "postgres")), "CREATE DATABASE "+name)
+	d.ssmr, d.pg = connect(t, d.node(0)), connect(t, url(s.postgres, name))
+	return d
 }
 
 // databases is a test's pair of databases, with a connection to each.

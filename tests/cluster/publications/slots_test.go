@@ -4,7 +4,6 @@ package publications
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -280,6 +279,6 @@ func testOrder(t *testing.T, d *databases) {
 	s := startStream(t, replicationConn(t, d.node(0)), "outbox", 0)
 	got := s.readTo(currentLSN(t, d.ssmr))
 	s.stop()
-	wantSameLines(t, "the messages", regexp.MustCompile(`relation [^;]*; `).ReplaceAllString(got, ""), strings.Join(want, "\n"))
+	wantSameLines(t, "the messages", withoutRelations(got), strings.Join(want, "\n"))
 	run(t, d.ssmr, "SELECT pg_drop_replication_slot('outbox')")
 }

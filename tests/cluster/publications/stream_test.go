@@ -116,6 +116,9 @@ func (s *stream) print(message pglogrepl.Message) string {
 		return fmt.Sprintf("message %t %s %q; ", m.Transactional, m.Prefix, m.Content)
 	case *pglogrepl.TruncateMessage:
 		text := "truncate"
+		if m.Option != 0 {
+			text += fmt.Sprintf(" (%d)", m.Option)
+		}
 		for _, id := range m.RelationIDs {
 			text += " " + s.names[id]
 		}

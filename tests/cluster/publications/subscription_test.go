@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -45,6 +44,8 @@ var writes = []string{
 	"INSERT INTO slot VALUES ($a, int4range($a, $a + 1)) ON CONFLICT (id) DO NOTHING; " +
 		"UPDATE slot a SET hours = b.hours FROM slot b WHERE (a.id, b.id) IN (($a, $b), ($b, $a))",
 	"UPDATE account SET id = $b WHERE id = $a",
+	"UPDATE account SET id = $a + $b - id WHERE id IN ($a, $b)",
+	"INSERT INTO seat VALUES ($a, $a) ON CONFLICT (id) DO NOTHING; UPDATE seat SET number = (number + 1) % 8",
 	"DELETE FROM account WHERE id = $a AND balance > 2",
 	"INSERT INTO document VALUES ($n, $a, 'draft'); INSERT INTO page VALUES ($n, $n)",
 	"UPDATE document SET account = $b WHERE account = $a",
@@ -61,7 +62,7 @@ func testSubscription(t *testing.T, d *databases) {
 		t.Fatal(err)
 	}
 	run(t, d.ssmr, string(schema)+"CREATE PUBLICATION p FOR ALL TABLES")
-	run(t, d.pg, regexp.MustCompile(` WITH \(.*\)| DEFERRABLE`).ReplaceAllString(string(schema), "")) // a swap must not violate its keys
+	run(t, d.pg, placementOptions.ReplaceAllString(string(schema), ""))
 	const sample = `INSERT INTO sample VALUES (%d, true, 1.50, 1e100, 'x', '\x00ff', 'infinity', '2024-02-29 12:00+05', '1 mon -2 s', '{"a": [1]}',
 		gen_random_uuid(), '{{1,NULL},{3,4}}', 'sad', '{ok}', (1, 'a "b"'), 7, '10.0.0.1/8', B'101', 'a fat cat', '16/B374D848', repeat(md5('%[1]d'), 100000))`
 	run(t, d.ssmr, fmt.Sprintf(sample, 1))
@@ -90,7 +91,7 @@ func testSubscription(t *testing.T, d *databases) {
 	for _, sql := range []string{
 		"INSERT INTO backfilled VALUES (1)", "ALTER TABLE backfilled ADD added int DEFAULT 7", "UPDATE backfilled SET added = 7",
 		"INSERT INTO retyped VALUES (1.5, 'a'), (2.5, 'b')",
-		"DELETE FROM retyped WHERE label = 'a'; ALTER TABLE retyped ALTER n TYPE int, ALTER label TYPE int USING NULL",
+		"DELETE FROM retyped WHERE label = 'a'; ALTER TABLE retyped ALTER n TYPE float; UPDATE retyped SET n = 3",
 		fmt.Sprintf(sample, 2), "UPDATE sample SET flag = false", "TRUNCATE event",
 		"INSERT INTO bulk SELECT g, g FROM generate_series(1, 3000) g", "UPDATE bulk SET code = code % 3000 + 1",
 		"ALTER TABLE bulk ALTER id TYPE numeric", "ALTER TABLE rate SET (placement = 'hash')",
@@ -110,7 +111,7 @@ func testSubscription(t *testing.T, d *databases) {
 	stop()
 	catchUp()
 	catchUp() // without any change
-	for _, table := range []string{"account", "document", "page", "rate", "slot", "event", "bulk", "sample", "backfilled", "retyped"} {
+	for _, table := range []string{"account", "document", "page", "rate", "slot", "seat", "event", "bulk", "sample", "backfilled", "retyped"} {
 		rows := fmt.Sprintf("SELECT t::text FROM %s t ORDER BY 1", table)
 		wantSameLines(t, "the rows of "+table, run(t, d.pg, rows), run(t, admin, rows))
 	}

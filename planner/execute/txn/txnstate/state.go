@@ -13,6 +13,7 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
 )
@@ -27,6 +28,8 @@ type State struct {
 	OrdersWrites bool // the cluster has format.OrderedChanges
 	// Set is replaced when the transaction ends, so a part must not keep it.
 	Set *rwset.ReadWriteSet
+	// InChangeList has the tables whose writes are in the transaction's change list. It is nil until the commit.
+	InChangeList map[object.TableID]bool
 
 	failed     error
 	conflicted bool
@@ -38,7 +41,11 @@ func (s *State) SingleStatement() bool { return s.Serializable && s.Autocommit }
 // Effect is like rwset.TrackedObject.Effect, but gives a write its order.
 func (s *State) Effect(o *rwset.TrackedObject, target command.Target, write bool) command.Effect {
 	e := o.Effect(target, write)
-	if s.OrdersWrites && e.Kind != command.EffectNone {
+	switch {
+	case e.Kind == command.EffectNone:
+	case s.InChangeList[o.ID.Table()]:
+		e.Order = command.InChangeList
+	case s.OrdersWrites:
 		e.Order = o.Order()
 	}
 	return e

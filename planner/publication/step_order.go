@@ -1,0 +1,320 @@
+package publication
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/extsort"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// A statement checks its constraints after it has written all rows, whereas a subscriber checks them after each row. This file
+// orders the changes of a step so that a unique value is released before it is taken. See "Order" in DESIGN.md.
+
+// listPlace is the place of an entry among the change lists with one timestamp.
+type listPlace struct {
+	list      uint32
+	step, seq uint64
+}
+
+// stepKeyBytes is the size of the result of appendStep.
+const stepKeyBytes = 4 + 8
+
+func (p listPlace) appendStep(dst []byte) []byte {
+	return appendUint64(appendUint32(dst, p.list), p.step)
+}
+
+// heldKey returns a key of stepOrderer.held.
+func (p listPlace) heldKey(kind byte) []byte {
+	return append(appendUint64(p.appendStep(nil), p.seq), kind)
+}
+
+// decodePlace decodes a key that begins with the result of appendStep, and ends with a Seq and one more byte.
+func decodePlace(key []byte) listPlace {
+	return listPlace{list: binary.BigEndian.Uint32(key), step: binary.BigEndian.Uint64(key[4:]), seq: binary.BigEndian.Uint64(key[len(key)-9:])}
+}
+
+// The changes with the same rank are ordered by a turn: the first halves of split updates, the changes that have moved there, and
+// the change that has that rank itself.
+const splitTurn, inPlace uint32 = 0, math.MaxUint32
+
+// The last bytes of the keys of stepOrderer.held.
+const splitMark, moveMark, heldEntry = 0, 1, 2
+
+// stepOrderer passes the entries of change lists to an orderer.
+type stepOrderer struct {
+	orderer *orderer
+	values  *extsort.Sorter // the unique values that entries take and release, by step, constraint and value
+	held    *extsort.Sorter // the entries that are in values, each after its marks
+}
+
+func newStepOrderer(o *orderer, sorter func() *extsort.Sorter) *stepOrderer {
+	return &stepOrderer{orderer: o, values: sorter(), held: sorter()}
+}
+
+func (s *stepOrderer) close() {
+	s.values.Close()
+	s.held.Close()
+}
+
+// emit gives a change the rank at.seq.
+func (s *stepOrderer) emit(ctx context.Context, at listPlace, turn uint32, c rowChange, tieBreak ...byte) error {
+	return s.orderer.addAt(ctx, at.seq, append(appendUint32(appendUint32(nil, at.list), turn), tieBreak...), c)
+}
+
+// valueUse is a unique value that a change takes or releases. It is inexact if it stands for several values that may not collide.
+type valueUse struct {
+	constraint        object.OID // 0 for the storage key
+	value             object.ID
+	releases, inexact bool
+}
+
+// uses returns the unique values that a change takes and releases. As in PostgreSQL, deferrable constraints are ignored, because a
+// subscriber does not check them row by row.
+func (r *relation) uses(ctx context.Context, before, after []datum.Datum) (list []valueUse) {
+	note := func(constraint object.OID, old, now object.ID, inexact bool) {
+		if old == now && !inexact {
+			return
+		}
+		if old != "" {
+			list = append(list, valueUse{constraint, old, true, inexact})
+		}
+		if now != "" {
+			list = append(list, valueUse{constraint, now, false, inexact})
+		}
+	}
+	if !r.table.HiddenKey() {
+		note(0, storageKey(r.table, before), storageKey(r.table, after), false)
+	}
+	for _, x := range r.unique {
+		if x.Def.Deferrable || before != nil && after != nil && sameValues(before, after, x.Def.Reads) {
+			continue
+		}
+		old, now := uniqueValue(ctx, x, before), uniqueValue(ctx, x, after)
+		note(x.Def.OID, old, now, x.Def.IsExclusion() || old == unknownValue || now == unknownValue)
+	}
+	return list
+}
+
+// storageKey returns the ID of a row, or "" if the row is nil.
+func storageKey(t *catalog.Table, row []datum.Datum) object.ID {
+	if row == nil {
+		return ""
+	}
+	id, _ := plan.IDOf(t, row) // the writer has computed it too
+	return id
+}
+
+// add accepts an entry of a change list, and ignores it unless its kind is published.
+func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowChange) error {
+	if !r.publishes(c.event()) {
+		return nil
+	}
+	before, after, err := r.decode(c)
+	if err != nil {
+		return err
+	}
+	uses := r.uses(ctx, before, after)
+	if len(uses) == 0 {
+		return s.emit(ctx, at, inPlace, c)
+	}
+	for _, u := range uses {
+		key := appendSized(appendUint32(at.appendStep(nil), u.constraint), u.value)
+		// The takers of a value precede its releasers.
+		key = append(appendUint64(append(key, boolByte(u.releases)), at.seq), boolByte(u.inexact))
+		if err := add(ctx, s.values, key, nil); err != nil {
+			return err
+		}
+	}
+	return add(ctx, s.held, at.heldKey(heldEntry), c.encode())
+}
+
+func boolByte(b bool) byte {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// valueSuffix is the size of the part of a key of stepOrderer.values that follows the value.
+const valueSuffix = 1 + 8 + 1
+
+// finish is called after the last add with a timestamp.
+func (s *stepOrderer) finish(ctx context.Context, relationOf func(rowChange) *relation) error {
+	if err := s.markConflicts(ctx); err != nil {
+		return err
+	}
+	var marks stepMarks
+	return s.held.Drain(ctx, func(key, value []byte) error {
+		at := decodePlace(key)
+		switch key[len(key)-1] {
+		case splitMark:
+			marks.split = true
+		case moveMark:
+			marks.moved = &move{before: binary.BigEndian.Uint64(value), turn: binary.BigEndian.Uint32(value[8:])}
+		default:
+			c, own := decodeChange(value), marks
+			marks = stepMarks{}
+			return s.place(ctx, relationOf(c), at, own, c)
+		}
+		return nil
+	})
+}
+
+// stepMarks says how a change leaves its place.
+type stepMarks struct {
+	split bool  // it releases its values at the start of the step
+	moved *move // nil unless it precedes an earlier change
+}
+
+// place emits a change as its marks require.
+func (s *stepOrderer) place(ctx context.Context, r *relation, at listPlace, marks stepMarks, c rowChange) error {
+	if marks.split && (len(c.new) == 0 || r.publishes(catalog.DeleteEvent|catalog.InsertEvent)) {
+		start := listPlace{list: at.list, seq: at.step}
+		if err := s.emit(ctx, start, splitTurn, rowChange{old: c.old, listed: c.listed}, appendUint64(nil, at.seq)...); err != nil || len(c.new) == 0 {
+			return err
+		}
+		c.old = nil
+	}
+	if marks.moved == nil {
+		return s.emit(ctx, at, inPlace, c)
+	}
+	at.seq = marks.moved.before
+	return s.emit(ctx, at, marks.moved.turn, c)
+}
+
+// markConflicts marks the changes that must leave their places.
+func (s *stepOrderer) markConflicts(ctx context.Context) error {
+	var value []byte
+	var takers []uint64 // two of the changes that take the value
+	g := &stepGraph{held: s.held}
+	err := s.values.Drain(ctx, func(key, _ []byte) error {
+		at, end := decodePlace(key), len(key)-valueSuffix
+		if !bytes.Equal(key[:end], value) {
+			if len(value) == 0 || !bytes.Equal(key[:stepKeyBytes], value[:stepKeyBytes]) {
+				if err := g.begin(ctx, at); err != nil {
+					return err
+				}
+			}
+			value, takers = append(value[:0], key[:end]...), takers[:0]
+		}
+		releases, inexact := key[end] == 1, key[len(key)-1] == 1
+		switch {
+		case !releases:
+			takers = append(takers[:min(len(takers), 1)], at.seq)
+		case !slices.ContainsFunc(takers, func(seq uint64) bool { return seq != at.seq }):
+		case inexact || len(takers) > 1:
+			return g.split(ctx, at.seq)
+		default:
+			return g.addEdge(ctx, takers[0], at.seq)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return g.sort(ctx)
+}
+
+// maxStepEdges bounds the memory of a stepGraph. It is no setting, because all streams must order a transaction in the same way.
+const maxStepEdges = 1 << 16
+
+// stepGraph has an edge from each change of a step to those whose unique values it takes. Changes are identified by their Seq.
+type stepGraph struct {
+	held      *extsort.Sorter // receives the marks
+	step      listPlace
+	releasers map[uint64][]uint64 // by taker
+	edges     int
+}
+
+// move is the new place of a change: the Seq of the change that it precedes, and its turn there.
+type move struct {
+	before uint64
+	turn   uint32
+}
+
+// begin completes the previous step, and starts another.
+func (g *stepGraph) begin(ctx context.Context, step listPlace) error {
+	err := g.sort(ctx)
+	g.step, g.releasers, g.edges = step, nil, 0
+	return err
+}
+
+func (g *stepGraph) mark(ctx context.Context, seq uint64, kind byte, value []byte) error {
+	at := g.step
+	at.seq = seq
+	return add(ctx, g.held, at.heldKey(kind), value)
+}
+
+func (g *stepGraph) split(ctx context.Context, seq uint64) error {
+	return g.mark(ctx, seq, splitMark, nil)
+}
+
+// addEdge adds an edge. If there are too many, no change moves, and each releaser that comes too late is split.
+func (g *stepGraph) addEdge(ctx context.Context, taker, releaser uint64) error {
+	if g.releasers == nil {
+		g.releasers = make(map[uint64][]uint64)
+	}
+	g.releasers[taker] = append(g.releasers[taker], releaser)
+	if g.edges++; g.edges <= inject.Shrink(inject.ReadChunks, maxStepEdges, 16) {
+		return nil
+	}
+	for taker, releasers := range g.releasers {
+		for _, releaser := range releasers {
+			if releaser < taker {
+				continue
+			}
+			if err := g.split(ctx, releaser); err != nil {
+				return err
+			}
+		}
+	}
+	g.releasers = nil
+	return nil
+}
+
+// sort moves each releaser before its takers, by a depth-first search. It splits one change of each cycle.
+func (g *stepGraph) sort(ctx context.Context) error {
+	if g.releasers == nil {
+		return nil
+	}
+	const visiting, placed = 1, 2
+	state := make(map[uint64]int)
+	var to move
+	var visit func(seq uint64) error
+	visit = func(seq uint64) error {
+		switch {
+		case state[seq] == visiting:
+			return g.split(ctx, seq)
+		case state[seq] == placed || seq < to.before:
+			return nil
+		}
+		state[seq] = visiting
+		for _, releaser := range g.releasers[seq] {
+			if err := visit(releaser); err != nil {
+				return err
+			}
+		}
+		state[seq] = placed
+		if seq == to.before {
+			return nil
+		}
+		to.turn++
+		return g.mark(ctx, seq, moveMark, appendUint32(appendUint64(nil, to.before), to.turn))
+	}
+	for _, taker := range slices.Sorted(maps.Keys(g.releasers)) {
+		to = move{before: taker, turn: splitTurn}
+		if err := visit(taker); err != nil {
+			return err
+		}
+	}
+	return nil
+}

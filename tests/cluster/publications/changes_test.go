@@ -1,0 +1,166 @@
+//go:build integration
+
+package publications
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
+)
+
+// placementOptions matches the options of a table that PostgreSQL lacks.
+var placementOptions = regexp.MustCompile(` WITH \('?placement[^)]*\)`)
+
+var relationMessages = regexp.MustCompile(`relation [^;]*; `)
+
+func withoutRelations(text string) string { return relationMessages.ReplaceAllString(text, "") }
+
+// testEveryChange compares the messages for transactions that change rows several times, or change the schema in between.
+func testEveryChange(t *testing.T, d *databases) {
+	for _, delegation := range []string{"off", "always"} {
+		d := d.open(t, d.name+"_"+delegation)
+		run(t, d.ssmr, "SET ssmr.delegation = "+delegation)
+		compareMessages(t, d, "testdata/changes.sql", map[string][]string{
+			"all_tables": {"proto_version '1'", "publication_names 'p'", "messages 'true'"},
+			"via_root":   {"proto_version '1'", "publication_names 'chosen'"},
+			"additions":  {"proto_version '1'", "publication_names 'additions'"},
+		})
+	}
+}
+
+// slotReader creates a temporary slot, and returns a function that reads the stream of publication p since its previous call.
+func slotReader(t *testing.T, d *databases) (read func() string) {
+	conn := replicationConn(t, d.node(len(d.cluster.Nodes)-1))
+	run(t, conn, "CREATE_REPLICATION_SLOT "+d.name+" TEMPORARY LOGICAL pgoutput NOEXPORT_SNAPSHOT")
+	var from pglogrepl.LSN
+	return func() string {
+		t.Helper()
+		s := startStream(t, conn, d.name, from)
+		defer s.stop()
+		text := s.readTo(currentLSN(t, d.ssmr))
+		if len(s.ends) > 0 {
+			from = s.ends[len(s.ends)-1]
+		}
+		return withoutRelations(text)
+	}
+}
+
+// testStatementOrder checks the statements whose rows a subscriber cannot apply in the order of their keys.
+func testStatementOrder(t *testing.T, d *databases) {
+	checkCases(t, d, `CREATE TABLE u (id int PRIMARY KEY, code int UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2), (3, 3);
+		CREATE FUNCTION twice(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 2 * n; END';
+		CREATE TABLE f (id int PRIMARY KEY, n int); CREATE UNIQUE INDEX ON f (twice(n)); INSERT INTO f VALUES (1, 1), (2, 2);
+		CREATE TABLE keyless (n int);
+		CREATE TABLE room (id int PRIMARY KEY) WITH (placement = 'hash', 'placement.group' = 'id'); INSERT INTO room VALUES (1), (2);
+		CREATE TABLE chair (id int PRIMARY KEY, room int NOT NULL REFERENCES room) WITH ('placement.follow' = 'chair_room_fkey')`, [][2]string{
+		{"UPDATE u SET code = code - 1", "update u N(1,0); update u N(2,1); update u N(3,2)"},
+		{"UPDATE u SET code = code + 1", "update u N(3,3); update u N(2,2); update u N(1,1)"},
+		{"UPDATE u SET id = id + 1", "update u K(3,<n>) N(4,3); update u K(2,<n>) N(3,2); update u K(1,<n>) N(2,1)"},
+		{"UPDATE u SET id = id - 1", "update u K(2,<n>) N(1,1); update u K(3,<n>) N(2,2); update u K(4,<n>) N(3,3)"},
+		{"UPDATE u SET code = code % 3 + 1", "delete u K(1,<n>); update u N(3,1); update u N(2,3); insert u N(1,2)"},
+		{"UPDATE u SET id = 3 - id WHERE id < 3", "delete u K(1,<n>); update u K(2,<n>) N(1,3); insert u N(2,2)"},
+		{"UPDATE f SET n = 3 WHERE id = 1; UPDATE f SET n = 1 WHERE id = 2", "update f N(1,3); update f N(2,1)"},
+		{"UPDATE f SET n = n + 2", "delete f K(1,<n>); delete f K(2,<n>); insert f N(1,5); insert f N(2,3)"},
+		{"INSERT INTO keyless VALUES (1); UPDATE keyless SET n = 2", "insert keyless N(1); update keyless O(1) N(2)"},
+		{"INSERT INTO chair VALUES (1, 1)", "insert chair N(1,1)"},
+		{"MOVE u WHERE true TO PARTITION 3", ""},
+		{"ALTER TABLE u SET (placement = 'replicated')", ""},
+		{"ALTER TABLE chair RESET ('placement.follow')", ""},
+		{"CREATE INDEX ON f (twice(id))", ""},
+		{"ALTER TABLE f ADD m serial; ALTER TABLE f SET (placement = 'replicated'); CREATE INDEX ON f (twice(m))", ""},
+		{"CREATE TABLE child (id int REFERENCES u)", ""},
+		{"ALTER TABLE u SET (placement = 'hash'); INSERT INTO u VALUES (9, 9)", "insert u N(9,9)"},
+	})
+}
+
+// checkCases runs the first element of each case as a transaction, whose messages must be the second. That is empty if there are
+// none, and "error" if the transaction must fail.
+func checkCases(t *testing.T, d *databases, setup string, cases [][2]string) {
+	t.Helper()
+	run(t, d.ssmr, setup+"; CREATE PUBLICATION p FOR ALL TABLES")
+	read := slotReader(t, d)
+	var want []string
+	for _, c := range cases {
+		if _, err := try(t, d.ssmr, c[0]); (err != nil) != (c[1] == "error") {
+			t.Fatalf("%s: %v", c[0], err)
+		} else if err == nil && c[1] != "" {
+			want = append(want, c[1]+"; commit")
+		}
+	}
+	wantSameLines(t, "the messages", read(), strings.Join(want, "\n"))
+}
+
+// testConcurrentPublication changes a publication while a transaction is open.
+func testConcurrentPublication(t *testing.T, d *databases) {
+	run(t, d.ssmr, "CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION p; CREATE PUBLICATION other")
+	read, admin := slotReader(t, d), connect(t, d.node(1))
+	const add, drop = "ALTER PUBLICATION p ADD TABLE t", "ALTER PUBLICATION p DROP TABLE t"
+	for _, delegation := range []string{"off", "always"} {
+		run(t, d.ssmr, "SET ssmr.delegation = "+delegation)
+		for _, c := range []struct{ before, concurrent, after, want string }{
+			// A subscriber may copy the table before the commit, so it needs the earlier write.
+			{"INSERT INTO t VALUES (1)", add, "UPDATE t SET id = 2", "insert t N(2); commit"},
+			{"INSERT INTO t VALUES (3); DELETE FROM t WHERE id = 3", drop, "DELETE FROM t", "insert t N(3); delete t K(3); commit"},
+			{"SELECT FROM t", add, "INSERT INTO t VALUES (4); DELETE FROM t", "insert t N(4); delete t K(4); commit"},
+			{"INSERT INTO t VALUES (5)", drop + "; ALTER PUBLICATION other ADD TABLE t", "SELECT", "insert t N(5); commit"},
+			{"UPDATE t SET id = 6", add, "DELETE FROM t", "update t K(5) N(6); delete t K(6); commit"},
+			{"SELECT FROM t", drop + "; ALTER PUBLICATION other DROP TABLE t", "INSERT INTO t VALUES (7); DELETE FROM t", ""},
+			{"INSERT INTO t VALUES (8); " + add, "SELECT", "DELETE FROM t; " + drop, "delete t K(8); commit"},
+		} {
+			run(t, d.ssmr, "BEGIN; "+c.before)
+			run(t, admin, c.concurrent)
+			run(t, d.ssmr, c.after+"; COMMIT")
+			wantSameLines(t, fmt.Sprintf("the messages of %+v with delegation %s", c, delegation), read(), c.want)
+		}
+	}
+}
+
+// testRepeatedWork checks that a statement that is restarted, and a transaction that is replayed, send their changes once.
+func testRepeatedWork(t *testing.T, d *databases) {
+	run(t, d.ssmr, `CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0);
+		CREATE PUBLICATION p FOR TABLE outbox; CREATE SEQUENCE attempts;
+		CREATE FUNCTION announce() RETURNS SETOF int LANGUAGE sql AS $$ INSERT INTO outbox VALUES (1 + 0 * nextval('attempts')) RETURNING id $$`)
+	read, other := slotReader(t, d), connect(t, d.node(1))
+
+	// The statement writes the outbox, waits for the counter, and starts again because the counter has changed.
+	run(t, other, "BEGIN; UPDATE counter SET n = 1")
+	run(t, d.ssmr, "BEGIN; INSERT INTO outbox VALUES (100)")
+	result := d.ssmr.Exec(t.Context(), "MERGE INTO counter c USING announce() e (id) ON c.id = e.id WHEN MATCHED THEN UPDATE SET n = c.n + 1")
+	watcher := connect(t, d.node(2))
+	awaitWaiter(t, watcher)
+	run(t, other, "COMMIT")
+	if err := result.Close(); err != nil {
+		t.Fatal(err)
+	}
+	run(t, d.ssmr, "DELETE FROM outbox WHERE id = 1; COMMIT")
+	wantRows(t, d.ssmr, "SELECT currval('attempts')", "2")
+	wantSameLines(t, "the messages after a restart", read(), "insert outbox N(100); insert outbox N(1); delete outbox K(1); commit")
+
+	// The read of the counter becomes invalid, but has the same result in the replay.
+	run(t, d.ssmr, "BEGIN ISOLATION LEVEL SERIALIZABLE; INSERT INTO outbox VALUES (2); SELECT n > 0 FROM counter; DELETE FROM outbox WHERE id = 2")
+	run(t, other, "UPDATE counter SET n = n + 1")
+	run(t, d.ssmr, "COMMIT")
+	wantSameLines(t, "the messages after a replay", read(), "insert outbox N(2); delete outbox K(2); commit")
+}
+
+func awaitWaiter(t *testing.T, conn *pgconn.PgConn) {
+	t.Helper()
+	poll.Equal(t, "a session waits for a lock", "1", func() (string, error) {
+		return try(t, conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'")
+	})
+}
+
+// testLargeRows changes rows of nearly the maximum size. The old and the new one together exceed it.
+func testLargeRows(t *testing.T, d *databases) {
+	run(t, d.ssmr, "CREATE TABLE t (id int PRIMARY KEY, v text); ALTER TABLE t REPLICA IDENTITY FULL; CREATE PUBLICATION p FOR TABLE t")
+	read := slotReader(t, d)
+	run(t, d.ssmr, "INSERT INTO t VALUES (1, repeat('a', 8000000)); UPDATE t SET v = repeat('b', 8000000); UPDATE t SET id = 2; DELETE FROM t")
+	got := strings.NewReplacer(strings.Repeat("a", 8e6), "A", strings.Repeat("b", 8e6), "B").Replace(read())
+	wantSameLines(t, "the messages", got, "insert t N(1,A); update t O(1,A) N(1,B); update t O(1,B) N(2,B); delete t O(2,B); commit")
+}
