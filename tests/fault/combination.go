@@ -117,6 +117,7 @@ func (cfg *config) drawTraffic(c *choices) {
 	features := drawLedgerFeatures(c)
 	cfg.combination.subscribes = c.enabled("subscriber", 0.5)
 	features.messages = c.enabled("messages", when(cfg.combination.subscribes && cfg.oldProgram == "", 0.5))
+	features.outbox = c.enabled("outbox", when(cfg.combination.subscribes && cfg.oldProgram == "", 0.6))
 	cfg.combination.ledger = features
 	cfg.traffic = []trafficKind{{name: "ledger", make: func() traffic { return newLedger(features) }}}
 	for _, k := range trafficKinds {

@@ -20,6 +20,7 @@ import (
 // transactions, even among those with an unknown outcome.
 type ledger struct {
 	ledgerFeatures
+	usedOutbox sync.Map // has the receipts of the transactions that have run outboxStatements
 
 	mu           sync.Mutex           // guards the fields below
 	transactions []*ledgerTransaction // indexed by receipt

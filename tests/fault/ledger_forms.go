@@ -56,6 +56,29 @@ func (s *ledgerSession) insertReceipt() ledgerStatement {
 	return statement("INSERT INTO ledger_receipt (id) "+source, s.receipt).adding(receiptKind, s.receipt, 1)
 }
 
+// outboxStatements have no net effect. A subscriber must still get outboxChanges.
+var outboxStatements = []string{
+	"INSERT INTO ledger_receipt (id) VALUES (-1 - $1::bigint)",
+	"UPDATE ledger_receipt SET id = $1 WHERE id = -1 - $1::bigint",
+	"DELETE FROM ledger_receipt WHERE id = $1",
+}
+
+// outboxChanges has the types of the messages for a receipt, from outboxStatements and insertReceipt.
+const outboxChanges = "IUDI"
+
+// writeReceipt inserts the receipt in an open transaction block.
+func (s *ledgerSession) writeReceipt() error {
+	if s.ledger.outbox {
+		s.ledger.usedOutbox.Store(s.receipt, true)
+		for _, sql := range outboxStatements {
+			if err := s.exec(statement(sql, s.receipt)); err != nil {
+				return err
+			}
+		}
+	}
+	return s.exec(s.insertReceipt())
+}
+
 // runActions runs random actions and inserts the receipt, in an open transaction block.
 func (s *ledgerSession) runActions() error {
 	actions := s.drawActions(true)
@@ -67,7 +90,7 @@ func (s *ledgerSession) runActions() error {
 		}
 		err := run(a)
 		if err == nil && i == receiptAfter {
-			err = s.exec(s.insertReceipt())
+			err = s.writeReceipt()
 		}
 		if err != nil {
 			return err

@@ -32,6 +32,8 @@ type ledgerFeatures struct {
 	savepoints, longTransactions bool
 	// messages makes each transaction emit its receipt as a logical decoding message.
 	messages bool
+	// outbox makes each transaction block run outboxStatements before it inserts its receipt.
+	outbox bool
 }
 
 // ledgerSchema selects the features of the ledger's tables.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,7 +188,7 @@ func (s *subscriber) commit(c *pglogrepl.CommitMessage, messages []pglogrepl.Mes
 			return wrongResultError(fmt.Sprintf("the transaction at %s: %v", c.CommitLSN, err))
 		}
 	}
-	if err := s.checkMessages(messages); err != nil {
+	if err := cmp.Or(s.checkMessages(messages), s.checkOutbox(messages, relations)); err != nil {
 		return wrongResultError(fmt.Sprintf("the transaction at %s: %v", c.CommitLSN, err))
 	}
 	s.position.Store(uint64(c.TransactionEndLSN))
@@ -217,6 +218,33 @@ func (s *subscriber) checkMessages(messages []pglogrepl.Message) error {
 	}
 	if len(s.announced) != len(receipts.rows) {
 		return fmt.Errorf("%d receipts have no message", len(receipts.rows)-len(s.announced))
+	}
+	return nil
+}
+
+// checkOutbox fails unless a transaction has each change of its receipts, in order.
+func (s *subscriber) checkOutbox(messages []pglogrepl.Message, relations map[uint32]*pglogrepl.RelationMessage) error {
+	changes := make(map[int64]string)
+	note := func(m pglogrepl.Message, relation uint32, tuple *pglogrepl.TupleData) {
+		if r := relations[relation]; r.RelationName == receiptTable {
+			id := rowOf(r, tuple).number("id")
+			changes[max(id, -1-id)] += string(rune(m.Type()))
+		}
+	}
+	for _, m := range messages {
+		switch m := m.(type) {
+		case *pglogrepl.InsertMessage:
+			note(m, m.RelationID, m.Tuple)
+		case *pglogrepl.UpdateMessage:
+			note(m, m.RelationID, m.NewTuple)
+		case *pglogrepl.DeleteMessage:
+			note(m, m.RelationID, m.OldTuple)
+		}
+	}
+	for receipt, got := range changes {
+		if _, used := s.ledger.usedOutbox.Load(receipt); used && got != outboxChanges {
+			return fmt.Errorf("receipt %d has the changes %s, want %s", receipt, got, outboxChanges)
+		}
 	}
 	return nil
 }

@@ -92,6 +92,16 @@ func TestAppendsInPlace(t *testing.T) {
 			"errors-per-mille=10,error:locks-lost,error:reply-lost,limit:bulk-load,limit:commit-chunks,others=0")
 }
 
+// TestEveryChangeIsStreamed combines the change lists of small and large transactions with restarts, crashes, a split and a
+// partition without hash slots.
+func TestEveryChangeIsStreamed(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "move-group,crash-in-commit,add-partitions,kill,settle",
+		"-choose", "nodes=4,partitions=4,raft-groups=2,clients=3,placement-groups,foreign-keys,cascades,following-tables,unique-indexes,triggers,"+
+			"partitioned-tables,subscriber,messages,outbox,archive,savepoints,read-committed,serializable,form:statement,"+
+			"action:large-write,action:copy,action:merge,background:moves,errors-per-mille=10,error:locks-lost,error:reply-lost,"+
+			"limit:bulk-load,limit:read-chunks,limit:work-mem,others=0")
+}
+
 // TestGrowAndShrink takes a cluster from one node to three and to seven, from 4 to 16 partitions, and back to three
 // nodes. All kinds of traffic, moves, schema changes and kills run concurrently. No checker may report a violation.
 func TestGrowAndShrink(t *testing.T) {
