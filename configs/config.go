@@ -31,8 +31,7 @@ type Config struct {
 	HTTPListenIsDefault bool
 	// DebugListen is the address of the pprof server. If it is empty, profiling is disabled.
 	DebugListen string
-	// Database is the name of the initial database. If it is empty, a client that asks for an unknown database is
-	// connected to the initial database.
+	// Database is the name of the initial database.
 	Database string
 	// Isolation is the default transaction isolation level, in lower case.
 	Isolation string

@@ -134,6 +134,14 @@ func setOptionalText(dst *string, raw any) error {
 	return nil
 }
 
+// setDatabase takes an empty name for the default.
+func setDatabase(dst *string, raw any) error {
+	if raw == "" {
+		raw = "postgres"
+	}
+	return setText(dst, raw)
+}
+
 func setName(dst *string, raw any) error {
 	var s string
 	if err := setText(&s, raw); err != nil || len(s) > 63 {

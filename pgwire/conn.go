@@ -59,8 +59,6 @@ type conn struct {
 	streaming  bool // in copy-both mode; the connection's own goroutines read it without mu
 	clientLost bool // the client has disconnected; its buffered statements are not started
 	interruptState
-
-	realDatabase string // the name that the access rules were matched against
 }
 
 func newConn(s *Server, nc net.Conn) *conn {

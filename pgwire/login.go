@@ -20,7 +20,7 @@ import (
 // AccessControl supplies the rules and secrets for authenticating clients.
 type AccessControl interface {
 	// Rule returns the access rule that applies to a client. If it returns nil, the client is rejected. An error is
-	// sent to the client. If c.Database is an alias, Rule replaces it with the real name.
+	// sent to the client.
 	Rule(c *auth.Client) (*auth.Rule, error)
 	// Secret returns a user's SCRAM secret (see auth.NewSecret), or "" if the user has no password or it has
 	// expired. An error is sent to the client.
@@ -45,8 +45,6 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	if err != nil {
 		return err
 	}
-	c.realDatabase = client.Database
-	start.CheckDatabase = func(name string) error { return c.checkDatabase(client, rule, name) }
 	var state *tls.ConnectionState
 	if secured != nil {
 		state = new(secured.ConnectionState())
@@ -59,19 +57,6 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 		return nil
 	}
 	return c.authenticateSCRAM(ctx, start.User, secured)
-}
-
-// checkDatabase fails unless the rule that admitted a client also applies to the database that its session opens.
-func (c *conn) checkDatabase(client auth.Client, admitted *auth.Rule, name string) error {
-	if name == client.Database {
-		return nil
-	}
-	c.realDatabase, client.Database = name, name
-	rule, err := c.srv.cfg.Access.Rule(&client)
-	if err == nil && (rule != admitted || client.Database != name) {
-		return pgerror.New(pgerror.CannotConnectNow, "the database was created or dropped during the login").WithHint("Try again.")
-	}
-	return err
 }
 
 func hostOf(a net.Addr) string {

@@ -2,7 +2,6 @@ package pgwire
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -96,8 +95,8 @@ func (c *conn) reject(start *session.Startup, err error) {
 		_ = c.w.flush()
 		if log := c.srv.cfg.Audit; log != nil && start.User != "" {
 			log.Warn("login refused", append(c.auditAttrs(start), "sqlstate", e.Code, "reason", e.Message)...)
-		} else if e.Code == pgerror.InvalidPassword || e.Code == pgerror.InvalidAuthorization || e.Code == pgerror.QueryCanceled {
-			c.log.Info("login refused", "user", start.User, "database", cmp.Or(c.realDatabase, start.Database), "reason", e.Message)
+		} else if slices.Contains([]string{pgerror.InvalidPassword, pgerror.InvalidAuthorization, pgerror.InvalidCatalogName, pgerror.QueryCanceled}, e.Code) {
+			c.log.Info("login refused", "user", start.User, "database", start.Database, "reason", e.Message)
 		}
 	}
 	c.log.Debug("connection closed during startup", "error", err)
@@ -106,7 +105,7 @@ func (c *conn) reject(start *session.Startup, err error) {
 // auditAttrs returns the audit log attributes that identify the connection.
 func (c *conn) auditAttrs(start *session.Startup) []any {
 	_, encrypted := c.net.(*tls.Conn)
-	return []any{"user", start.User, "database", cmp.Or(c.realDatabase, start.Database), "client", c.net.RemoteAddr().String(), "encrypted", encrypted, "proved", start.Authenticated}
+	return []any{"user", start.User, "database", start.Database, "client", c.net.RemoteAddr().String(), "encrypted", encrypted, "proved", start.Authenticated}
 }
 
 // startup handles encryption and cancel requests until it receives a StartupMessage. It does not read past that

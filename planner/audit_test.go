@@ -18,14 +18,14 @@ func TestAuditRecordsDeniedStatements(t *testing.T) {
 	eve := connectAs(t, b, "eve", nil)
 	for _, c := range []struct{ sql, want string }{
 		{"GRANT SELECT ON t TO eve", `msg="privilege change refused" user=eve role=eve`},
-		{"/* " + strings.Repeat("x", 2*sqllog.MaxAuditedBytes) + " */ REVOKE ALL ON t FROM tester", `statement="REVOKE ALL ON t FROM tester"`},
+		{"/* " + strings.Repeat("x", 2*sqllog.MaxAuditedBytes) + " */ REVOKE ALL ON t FROM postgres", `statement="REVOKE ALL ON t FROM postgres"`},
 		{"ALTER TABLE t ADD b int", `msg="schema change refused" user=eve role=eve`},
 		{"DROP TABLE t\n, nothing", `statement="DROP TABLE t , nothing"`},
 		{"ALTER ROLE eve SUPERUSER PASSWORD 'very secret'", `statement="ALTER ROLE eve SUPERUSER PASSWORD '...'"`},
 		{"TRUNCATE t", `msg="schema change refused" user=eve role=eve`},
 		{"MOVE t WHERE a::text = 'private' TO PARTITION 1", `msg="move refused"`},
 		{"MOVE t WHERE a::text = 'private' TO PARTITION 1", `statement="MOVE t WHERE a::text = '...' TO PARTITION 1"`},
-		{"SET ROLE tester", `msg="change of role refused" user=eve role=eve to=tester`},
+		{"SET ROLE postgres", `msg="change of role refused" user=eve role=eve to=postgres`},
 		{"CREATE ROLE \"x\nmsg=forged\"", `statement="CREATE ROLE \"x\nmsg=forged\""`},
 	} {
 		log.Reset()

@@ -43,9 +43,11 @@ import (
 type Config struct {
 	// Version is the ssmr version that version() reports.
 	Version string
-	// Database is the name that clients must use for the cluster's first database. If it is empty, any name is
-	// accepted.
+	// Database is the name of the cluster's first database. The default is postgres.
 	Database string
+	// AdoptsFirstClient creates a superuser for the first client of a new cluster. Set it only if every client that
+	// needs no password could also log in as the bootstrap role.
+	AdoptsFirstClient bool
 	// DefaultPlacement is bind.Config.DefaultPlacement.
 	DefaultPlacement string
 	// Access holds the node's client authentication rules. This package only displays them and does not enforce
@@ -87,6 +89,7 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Plans < 0 || c.PlanBytes < 0 || c.Statements < 0 || c.Portals < 0 {
 		return c, errors.New("planner: a limit is negative")
 	}
+	c.Database = cmp.Or(c.Database, catalog.MaintenanceDatabase)
 	c.Plans = cmp.Or(c.Plans, 4096)
 	c.PlanBytes = cmp.Or(c.PlanBytes, 64<<20)
 	c.Statements = cmp.Or(c.Statements, 4096)
@@ -186,7 +189,7 @@ func (b *Backend) Workload() usage.WorkloadTotals { return b.workload.Totals() }
 // openInternal starts a session for the node's background work in a database. The session acts as the bootstrap
 // role without logging in, so per-role and per-database settings do not apply to it.
 func (b *Backend) openInternal(database object.OID, pid uint32) (*Session, error) {
-	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.firstDatabase(), PID: pid}
+	start := session.Startup{User: catalog.Bootstrap().Name, Database: b.cfg.Database, PID: pid}
 	if d := b.deps.Catalog.Catalog().Definitions.Get(database); d != nil {
 		start.Database = d.Name
 	}

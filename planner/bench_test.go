@@ -64,7 +64,7 @@ func preparedWithSampler(b testing.TB, sql string, sampler *workload.Sampler) (s
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := backend.Open(context.Background(), session.Startup{User: "u", Database: "d"})
+	s, err := backend.Open(context.Background(), session.Startup{User: "postgres", Database: "postgres"})
 	if err != nil {
 		b.Fatal(err)
 	}

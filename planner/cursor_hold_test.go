@@ -17,7 +17,7 @@ func TestHeldCursorExceedsMemory(t *testing.T) {
 	}
 	b, r := newBackend(t, memcluster.New(t, 1), Config{Disk: disk}), &recorder{}
 	account := memory.New(memory.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
-	s, err := b.Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := b.Open(t.Context(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

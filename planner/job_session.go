@@ -26,7 +26,7 @@ func (b *Backend) newJobRegistry() *jobs.Registry {
 	owners := jobOwners{b}
 	return jobs.New(jobs.Dependencies{
 		Executor: b.deps.Executor, Catalog: b.deps.Catalog, Rewrites: b.deps.Rewrites, Sessions: owners, CancelStatement: owners.cancel,
-		InitialDatabase: b.firstDatabase(), Logger: b.cfg.Logger,
+		InitialDatabase: b.cfg.Database, Logger: b.cfg.Logger,
 	}, b.deps.JobKinds...)
 }
 

@@ -75,7 +75,7 @@ func TestLogStatementHidesPasswords(t *testing.T) {
 }
 
 func TestLogStatementCannotBeEvaded(t *testing.T) {
-	for _, target := range []string{"ROLE eve", "ROLE ALL", "DATABASE postgres", "DATABASE alias", "ROLE eve IN DATABASE postgres"} {
+	for _, target := range []string{"ROLE eve", "ROLE ALL", "DATABASE test", "ROLE eve IN DATABASE test"} {
 		b, log := newLoggingBackend(t)
 		connect(t, b, nil).do(t, "CREATE USER eve; ALTER "+target+" SET log_statement = 'all'")
 		eve := connectAs(t, b, "eve", nil)
@@ -95,7 +95,7 @@ func TestLogStatementCannotBeEvaded(t *testing.T) {
 			if !s.SuperuserOnly() {
 				continue
 			}
-			_, err := b.Open(t.Context(), session.Startup{User: "eve", Database: "d", Options: map[string]string{s.Key: s.Boot}})
+			_, err := b.Open(t.Context(), session.Startup{User: "eve", Database: "test", Options: map[string]string{s.Key: s.Boot}})
 			if sqlState(err) != pgerror.InsufficientPrivilege {
 				t.Errorf("the startup option %s returned %v, want 42501", s.Name, err)
 			}

@@ -3,7 +3,6 @@ package planner
 import (
 	"cmp"
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -34,7 +33,7 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 		}
 	}
 	s.register()
-	for name, value := range s.storedSettings() {
+	for name, value := range b.deps.Catalog.Catalog().SettingsOf(s.identity.Login, s.conn.Database) {
 		if name == catalog.QuotaSetting {
 			s.settings.Values.SetInitial(name, value) // only for display
 			continue
@@ -57,26 +56,6 @@ func (b *Backend) Open(ctx context.Context, start session.Startup) (session.Sess
 	s.refreshSettings()
 	s.count(counters.Sessions)
 	return s, nil
-}
-
-// storedSettings returns the values that ALTER ROLE and ALTER DATABASE have stored for a new session. A client cannot
-// escape them by opening the first database under an alias: the values of the real name apply too, and so do the
-// logging parameters and temp_file_limit of all other aliases.
-func (s *Session) storedSettings() map[string]string {
-	snap := s.backend.deps.Catalog.Catalog()
-	if s.catalog.Database != 0 || s.backend.cfg.Database != "" {
-		return snap.SettingsOf(s.identity.Login, s.conn.Database)
-	}
-	var inherited []catalog.Setting
-	for _, set := range snap.Settings {
-		isAlias := set.Database != "" && snap.DatabaseNamed(set.Database) == nil
-		if set.Database == s.conn.RealDatabase || isAlias && (strings.HasPrefix(set.Name, "log_") || set.Name == settings.TempFileLimit) {
-			set.Database = s.conn.Database
-			inherited = append(inherited, set)
-		}
-	}
-	merged := catalog.Snapshot{Settings: append(inherited, snap.Settings...)} // a later value overrides an earlier one
-	return merged.SettingsOf(s.identity.Login, s.conn.Database)
 }
 
 // loginCounts counts the sessions of each role on this node.
@@ -104,44 +83,34 @@ func (e *loginCounts) checkQuota(role *catalog.Role, capacity int) error {
 		WithHint("Use a connection pool, or raise limits.connections in the server's configuration.")
 }
 
-// logIn logs the client in as the requested role, if that role may log in. If the client did not have to
-// authenticate and the role does not exist, the session gets the privileges of the bootstrap role. That is safe
-// because the client could have requested the bootstrap role directly.
+// logIn logs the client in as the requested role, if that role may connect to the requested database.
 func (s *Session) logIn(ctx context.Context) error {
-	known := s.backend.deps.Catalog
-	role := known.Catalog().Role(s.conn.User)
-	if role == nil && s.conn.Authenticated { // the role may have just been created
-		_ = known.Refresh(ctx)
-		role = known.Catalog().Role(s.conn.User)
+	if err := s.adoptFirstClient(ctx); err != nil {
+		return err
 	}
+	known := s.backend.deps.Catalog
+	if known.Catalog().Role(s.conn.User) == nil { // the role may have just been created
+		lookup, cancel := s.backend.lookupContext(ctx)
+		_ = known.Refresh(lookup)
+		cancel()
+	}
+	role := known.Catalog().Role(s.conn.User)
 	switch {
-	case role == nil && s.conn.Authenticated:
+	case role == nil:
 		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" does not exist", s.conn.User)
-	case role != nil && !role.Login:
+	case !role.Login:
 		return pgerror.New(pgerror.InvalidAuthorization, "role \"%s\" is not permitted to log in", s.conn.User)
 	}
 	if err := s.findDatabase(ctx, s.conn.Database); err != nil {
 		return err
 	}
-	s.conn.RealDatabase = s.conn.Database
-	if s.catalog.Database == 0 {
-		s.conn.RealDatabase = s.backend.firstDatabase()
-	}
-	if check := s.conn.CheckDatabase; check != nil {
-		if err := check(s.conn.RealDatabase); err != nil {
-			return err
-		}
-	}
 	if c := s.catalog.Current().DefaultCollation(); c.Tag != "" && !c.ICU {
 		s.settings.Values.SetInitial("lc_collate", c.Locale)
 	}
-	switch {
-	case s.conn.Reserved && (role == nil || !role.Superuser):
+	if s.conn.Reserved && !role.Superuser {
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").
 			WithDetail("The remaining connection slots are reserved for superusers.").
 			WithHint("Use a connection pool, limit individual roles with ALTER ROLE ... CONNECTION LIMIT, or raise limits.connections in the server's configuration.")
-	case role == nil:
-		return nil
 	}
 	if !s.mayConnect(role.ID) && (known.Refresh(ctx) != nil || !s.mayConnect(role.ID)) {
 		return pgerror.New(pgerror.InsufficientPrivilege, "permission denied for database \"%s\"", s.conn.Database).
@@ -188,19 +157,17 @@ func (s *Session) logOut() {
 	s.identity.Login = 0
 }
 
-// databaseLookupTimeout limits how long a login waits for the oracle.
-const databaseLookupTimeout = time.Second
+// lookupContext limits how long a login waits for the oracle. After that, the node's own catalog decides.
+func (b *Backend) lookupContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, time.Second+4*b.deps.Executor.RoundTrip())
+}
 
-// firstDatabase returns the name of the cluster's first database, as sessions in other databases see it.
-func (b *Backend) firstDatabase() string { return cmp.Or(b.cfg.Database, catalog.MaintenanceDatabase) }
-
-// findDatabase resolves the database that the client requested. Unless Config.Database is set, any unknown name
-// refers to the first database. The maintenance and template databases, which tools rely on, are created on first
-// use.
+// findDatabase resolves the database that the client requested. The maintenance and template databases, which tools
+// rely on, are created on first use.
 func (s *Session) findDatabase(ctx context.Context, name string) error {
 	known := s.backend.deps.Catalog
 	first := s.backend.cfg.Database
-	lookup, cancel := context.WithTimeout(ctx, databaseLookupTimeout+4*s.backend.deps.Executor.RoundTrip())
+	lookup, cancel := s.backend.lookupContext(ctx)
 	defer cancel()
 	if known.Catalog().DatabaseNamed(name) != nil {
 		known.TryRefresh(lookup) // the database may have just been altered, or replaced by a new copy of its template
@@ -212,15 +179,19 @@ func (s *Session) findDatabase(ctx context.Context, name string) error {
 		return errNoConnections(name)
 	case d != nil:
 		s.catalog.Database = d.OID
-	case name == s.backend.firstDatabase():
+	case name == first:
 	case name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase:
 		return s.makeDatabase(ctx, name)
 	case name == catalog.EmptyDatabase:
 		return errNoConnections(name)
-	case first != "":
-		return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
+	default:
+		return errNoDatabase(name)
 	}
 	return nil
+}
+
+func errNoDatabase(name string) error {
+	return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 }
 
 func errNoConnections(name string) error {
@@ -231,16 +202,13 @@ func errNoConnections(name string) error {
 // another client creates the database concurrently.
 func (s *Session) makeDatabase(ctx context.Context, name string) error {
 	b := s.backend
-	creator, err := b.openInternal(0, 0)
-	if err != nil {
-		return err
-	}
-	defer creator.Close()
-	err = creator.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
+	err := b.withInternalSession(0, 0, func(creator *Session) error {
+		return creator.executeUnchecked(ctx, define.NewDatabase(name, catalog.BootstrapRole))
+	})
 	_ = b.deps.Catalog.Refresh(ctx)
 	if d := b.deps.Catalog.Catalog().DatabaseNamed(name); d != nil {
 		s.catalog.Database = d.OID
 		return nil
 	}
-	return cmp.Or[error](err, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name))
+	return cmp.Or(err, errNoDatabase(name))
 }

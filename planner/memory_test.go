@@ -20,7 +20,7 @@ func TestSettingMemoryAccounting(t *testing.T) {
 	b := newBackend(t, memcluster.New(t, 1), Config{})
 	account := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
-	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := b.Open(context.Background(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestMemoryIsReleased(t *testing.T) {
 	all := budget.New(budget.Config{Bytes: 64 << 20, Timeout: time.Millisecond})
 	account := all.Open()
 	r := &recorder{}
-	s, err := b.Open(context.Background(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := b.Open(context.Background(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func TestIntermediateValuesAreCharged(t *testing.T) {
 		t.Skip("a long computation in one session")
 	}
 	account, r := budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,7 +20,7 @@ func smallSession(t *testing.T) (run func(sql string) error, account *budget.Acc
 	t.Helper()
 	ctx, r := context.Background(), &recorder{}
 	account = budget.New(budget.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
-	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(ctx, session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(ctx, session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

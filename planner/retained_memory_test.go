@@ -76,7 +76,7 @@ func TestIdleSessionMemoryIsCharged(t *testing.T) {
 	for name, step := range cases {
 		account, r := budget.New(budget.Config{Bytes: 1 << 30}).Open(), &recorder{}
 		w := memcluster.New(t, 1)
-		s, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+		s, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -15,13 +15,14 @@ import (
 func TestInitialSettingPrecedence(t *testing.T) { bubble.Test(t, testInitialSettingPrecedence) }
 
 func testInitialSettingPrecedence(t *testing.T) {
-	b := newBackend(t, memcluster.New(t, 2), Config{})
-	admin, err := b.Open(t.Context(), session.Startup{User: "me", Database: "app"})
+	b := newBackend(t, memcluster.New(t, 2), Config{Database: "app"})
+	admin, err := b.Open(t.Context(), session.Startup{User: "postgres", Database: "app"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer admin.Close()
 	for _, sql := range []string{
+		"CREATE DATABASE other", "CREATE DATABASE third",
 		"CREATE ROLE ada LOGIN CONNECTION LIMIT 1", "CREATE ROLE eve LOGIN", "CREATE ROLE staff", "GRANT staff TO eve",
 		"ALTER ROLE ALL SET lock_timeout = 1", "ALTER DATABASE app SET lock_timeout = 2", "ALTER ROLE ada SET lock_timeout = 3",
 		"ALTER ROLE ada IN DATABASE other SET lock_timeout = 4", "ALTER ROLE ada SET my.own = 'x'", "ALTER ROLE eve SET role = staff",
@@ -64,8 +65,8 @@ func testInitialSettingPrecedence(t *testing.T) {
 			t.Errorf("%s is set by %q", known.Name, known.Context)
 		}
 	}
-	for user, code := range map[string]string{"eve": pgerror.TooManyConnections, "nobody": pgerror.TooManyConnections, "postgres": ""} {
-		s, err := b.Open(t.Context(), session.Startup{User: user, Reserved: true})
+	for user, code := range map[string]string{"eve": pgerror.TooManyConnections, "nobody": pgerror.InvalidAuthorization, "postgres": ""} {
+		s, err := b.Open(t.Context(), session.Startup{User: user, Database: "app", Reserved: true})
 		if err == nil {
 			s.Close()
 		}
@@ -73,24 +74,10 @@ func testInitialSettingPrecedence(t *testing.T) {
 			t.Errorf("%s uses a connection slot reserved for superusers: %v, want %q", user, err, code)
 		}
 	}
-	start := session.Startup{User: "ada", Authenticated: true, Options: map[string]string{"lock_timeout": "never"}}
+	start := session.Startup{User: "ada", Database: "app", Authenticated: true, Options: map[string]string{"lock_timeout": "never"}}
 	for range 2 { // failed startups do not count toward the connection limit
 		if _, err := b.Open(t.Context(), start); pgerror.As(err) == nil || pgerror.As(err).Code != pgerror.InvalidParameterValue {
 			t.Errorf("an invalid option: %v", err)
-		}
-	}
-}
-
-// If Config.Database is set, clients must connect with exactly that database name.
-func TestConfiguredDatabaseName(t *testing.T) {
-	b := newBackend(t, memcluster.New(t, 1), Config{Database: "app"})
-	for database, code := range map[string]string{"app": "", "App": pgerror.InvalidCatalogName, "": pgerror.InvalidCatalogName, "template0": pgerror.ObjectNotInPrerequisiteState} {
-		s, err := b.Open(t.Context(), session.Startup{User: "me", Database: database})
-		if err == nil {
-			s.Close()
-		}
-		if e := pgerror.As(err); (e == nil) != (code == "") || e != nil && e.Code != code {
-			t.Errorf("%q: %v, not %s", database, err, code)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (c *onNotice) Notice(session.Notice) { c.call() }
 
 func connectOnNotice(t *testing.T, b *Backend, call func()) *client {
 	r := &onNotice{call: call}
-	s, err := b.Open(t.Context(), session.Startup{User: "tester", Database: "test", PID: 8, Client: r})
+	s, err := b.Open(t.Context(), session.Startup{User: "postgres", Database: "test", PID: 8, Client: r})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +197,7 @@ func TestRoutineMemoryIsLimited(t *testing.T) {
 	account := memory.New(memory.Config{Bytes: 16 << 20, Timeout: time.Millisecond}).Open()
 	r := &recorder{}
 	s, err := newBackend(t, memcluster.New(t, 1), Config{}).
-		Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+		Open(t.Context(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ type runAsSession struct {
 func newRunAsSession(t *testing.T) runAsSession { return openRunAsSession(t, memcluster.New(t, 2)) }
 
 func openRunAsSession(t *testing.T, w *memcluster.Cluster) runAsSession {
-	opened, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "app"})
+	opened, err := newBackend(t, w, Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}

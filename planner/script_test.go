@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -46,6 +47,7 @@ func newBackend(t testing.TB, w *memcluster.Cluster, cfg Config) *Backend {
 		t.Fatal(err)
 	}
 	t.Cleanup(x.Close)
+	cfg.Database = cmp.Or(cfg.Database, "test")
 	cfg.DefaultPlacement = w.DefaultPlacement
 	b, err := New(cfg, Dependencies{Executor: x, Catalog: w, Policies: w, Clock: fixedClock{}})
 	if err != nil {
@@ -160,13 +162,13 @@ type client struct {
 
 func connect(t testing.TB, b *Backend, options map[string]string) *client {
 	t.Helper()
-	return connectAs(t, b, "tester", options)
+	return connectAs(t, b, "postgres", options)
 }
 
 func connectAs(t testing.TB, b *Backend, user string, options map[string]string) *client {
 	t.Helper()
 	r := &recorder{}
-	s, err := b.Open(context.Background(), session.Startup{User: user, Database: "test", Options: options, PID: 7, Client: r})
+	s, err := b.Open(context.Background(), session.Startup{User: user, Database: b.cfg.Database, Options: options, PID: 7, Client: r})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -404,7 +406,7 @@ func runScript(t *testing.T, w *memcluster.Cluster, path string, beforeQuery fun
 	b := newBackend(t, w, Config{Version: "test"})
 	clients := make(map[string]*client)
 	datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-		name, user := "main", "tester"
+		name, user := "main", "postgres"
 		d.MaybeScanArgs(t, "session", &name)
 		d.MaybeScanArgs(t, "user", &user) // only used when the session is opened
 		if d.Cmd == "refused" {           // the connection attempt must be rejected

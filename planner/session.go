@@ -107,7 +107,7 @@ func (s *Session) connectStatements() {
 	s.planner = planning.Planner{
 		Node: planning.Node{
 			Plans: b.plans, Sizes: &b.sizes, Executor: b.deps.Executor, Policies: b.deps.Policies, Clock: b.deps.Clock, TimeSlices: b.cfg.TimeSlices,
-			DefaultPlacement: b.cfg.DefaultPlacement, InitialDatabase: b.firstDatabase(),
+			DefaultPlacement: b.cfg.DefaultPlacement, InitialDatabase: b.cfg.Database,
 		},
 		Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity,
 		Names: &s.names, Settings: &s.settings, Statements: &s.statements, Temporary: &s.temporary, Functions: &s.functions,

@@ -57,7 +57,7 @@ func TestBounds(t *testing.T) {
 func TestStartupOptions(t *testing.T) {
 	b := newBackend(t, memcluster.New(t, 1), Config{Settings: map[string]string{"work_mem": "1MB"}})
 	c := connect(t, b, map[string]string{"timezone": "Europe/Berlin", "my.own": "x", "datestyle": "ISO, DMY", "application_name": "a"})
-	if got := c.s.Parameters(); got["TimeZone"] != "Europe/Berlin" || got["DateStyle"] != "ISO, DMY" || got["session_authorization"] != "tester" ||
+	if got := c.s.Parameters(); got["TimeZone"] != "Europe/Berlin" || got["DateStyle"] != "ISO, DMY" || got["session_authorization"] != "postgres" ||
 		got["server_version"] != settings.ServerVersion || got["standard_conforming_strings"] != "on" {
 		t.Errorf("parameters are %v", got)
 	}
@@ -69,7 +69,7 @@ func TestStartupOptions(t *testing.T) {
 		t.Errorf("RESET: %s", out)
 	}
 	for name, value := range map[string]string{"nope": "1", "server_version": "9", "statement_timeout": "x", "ssmr.nope": "1"} {
-		_, err := b.Open(context.Background(), session.Startup{User: "u", Database: "d", Options: map[string]string{name: value}})
+		_, err := b.Open(context.Background(), session.Startup{User: "postgres", Database: "test", Options: map[string]string{name: value}})
 		if pgerror.As(err) == nil {
 			t.Errorf("%s=%s: %v", name, value, err)
 		}

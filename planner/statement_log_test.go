@@ -22,7 +22,7 @@ func TestSlowStatementLog(t *testing.T) {
 	}
 	for _, tt := range []struct{ sql, want string }{
 		{"SELECT pg_sleep(0.002)", "pg_sleep "},
-		{"SELECT /* secret */ 'secret' -- secret", `statement="SELECT $1" user=tester`},
+		{"SELECT /* secret */ 'secret' -- secret", `statement="SELECT $1" user=postgres`},
 		{"CREATE ROLE r PASSWORD 'secret'", `statement="CREATE ROLE r PASSWORD $1"`},
 		{"ALTER ROLE r PASSWORD $$secret$$", `statement="ALTER ROLE r PASSWORD $1"`},
 		{"SELECT '" + strings.Repeat("secret", 3*sqllog.MaxLoggedBytes) + "'", `statement=SELECT `},
@@ -51,8 +51,8 @@ func TestSlowStatementLog(t *testing.T) {
 func TestOnlySuperusersChooseSlowStatementThreshold(t *testing.T) {
 	b := newBackend(t, memcluster.New(t, 1), Config{})
 	connect(t, b, nil).do(t, "CREATE USER eve")
-	for user, want := range map[string]string{"eve": pgerror.InsufficientPrivilege, "tester": ""} {
-		s, err := b.Open(t.Context(), session.Startup{User: user, Database: "d", Options: map[string]string{"log_min_duration_statement": "-1"}})
+	for user, want := range map[string]string{"eve": pgerror.InsufficientPrivilege, "postgres": ""} {
+		s, err := b.Open(t.Context(), session.Startup{User: user, Database: "test", Options: map[string]string{"log_min_duration_statement": "-1"}})
 		got := ""
 		if err != nil {
 			got = pgerror.As(err).Code
@@ -93,7 +93,7 @@ func TestWorkloadCountsEachStatementOnce(t *testing.T) {
 	for _, sql := range []string{"SELECT * FROM t", "INSERT INTO t VALUES (1)", "SELEC", "SELECT 1; SELEC"} {
 		_ = c.query(t.Context(), sql)
 	}
-	s, err := b.Open(t.Context(), session.Startup{User: "tester", Database: "d"})
+	s, err := b.Open(t.Context(), session.Startup{User: "postgres", Database: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -21,11 +21,11 @@ import (
 // newCatalogSource returns the source from which pg_catalog is computed for this session. The search path must be up
 // to date with snap.
 func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
-	source := &pgcatalog.Source{
+	return &pgcatalog.Source{
 		SnapshotIndex: s.backend.indexes.Of(snap),
 		Session: pgcatalog.Session{
-			Actor: s.names.Path.Actor, User: s.identity.CurrentUser(), Path: s.names.Path.Schemas,
-			Database: s.conn.Database, FirstDatabase: s.backend.firstDatabase(),
+			Actor: s.names.Path.Actor, Path: s.names.Path.Schemas,
+			Database: s.conn.Database, FirstDatabase: s.backend.cfg.Database,
 			Settings: s.settings.List, Cursors: s.portals.ListCursors, Prepared: s.statements.List, LastValue: s.sequences.LastValue,
 			Size: s.cluster.TableSize, Sessions: s.cluster.ListActivity, AdvisoryLocks: s.cluster.ListLocks, LockState: s.cluster.ListContention,
 			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, PolicyText: s.policyText, Placements: s.settings.ShownPlacements,
@@ -35,10 +35,6 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			ViewColumns: s.viewColumns,
 		},
 	}
-	if s.identity.Login == 0 {
-		source.Guest = s.conn.User
-	}
-	return source
 }
 
 // deparse calls deparse.View and charges the memory to the session.

@@ -92,7 +92,7 @@ func testLargeInsertWithTriggers(t *testing.T) {
 // TestTriggerEventsAreCharged queues more events than the session has memory for, although the rows are small.
 func TestTriggerEventsAreCharged(t *testing.T) {
 	account, r := budget.New(budget.Config{Bytes: 8 << 20, Timeout: time.Millisecond}).Open(), &recorder{}
-	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "tester", Database: "test", Client: r, Memory: account})
+	s, err := newBackend(t, memcluster.New(t, 1), Config{}).Open(t.Context(), session.Startup{User: "postgres", Database: "test", Client: r, Memory: account})
 	if err != nil {
 		t.Fatal(err)
 	}

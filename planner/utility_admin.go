@@ -15,7 +15,7 @@ import (
 func (s *Session) admin() *admin.Statements {
 	b := s.backend
 	return &admin.Statements{
-		Executor: b.deps.Executor, Sizes: &b.sizes, Jobs: b.jobs, Backups: b.deps.Backups, Control: b.deps.Admin, InitialDatabase: b.firstDatabase(),
+		Executor: b.deps.Executor, Sizes: &b.sizes, Jobs: b.jobs, Backups: b.deps.Backups, Control: b.deps.Admin, InitialDatabase: b.cfg.Database,
 		Conn: &s.conn, Tx: &s.tx, Catalog: &s.catalog, Identity: &s.identity, Names: &s.names, Settings: &s.settings, CommitEarly: s.commitEarly,
 	}
 }

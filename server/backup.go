@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -22,7 +21,7 @@ const recordBackupTimeout = 5 * time.Second
 // newBackupEngine connects the engine of BACKUP and RESTORE to the node's executor and oracle cache.
 func (n *Node) newBackupEngine() *backups.Engine {
 	return backups.New(backups.Config{
-		Cluster: backupClusterID(n.dir.Identity()), Epoch: n.dir.Identity().Epoch(), InitialDatabase: cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase),
+		Cluster: backupClusterID(n.dir.Identity()), Epoch: n.dir.Identity().Epoch(), InitialDatabase: n.cfg.Database,
 		Now: time.Now, Logger: n.log.With("part", "backup"), CrashPoints: n.cfg.Env.CrashPoints,
 	}, backups.Dependencies{
 		Executor: n.sql.executor, Oracle: n.view.Cache, Policies: n.sql.policies, Changes: n.replicas.changes,

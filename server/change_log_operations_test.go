@@ -166,7 +166,7 @@ func testChangeLogSizeLimit(t *testing.T) {
 	n := startWithItems(t, 1, "--limits-change-log", "2MiB")[0]
 	lease := n.createSlot("stalled")
 	n.await("SELECT kind, name, database, active, node, pid, lag < '1h', confirmed > now() - interval '1h', lost_because IS NULL FROM ssmr.change_log_consumers",
-		"replication slot stalled test t n1 7 t t t")
+		"replication slot stalled postgres t n1 7 t t t")
 	lease.Release(t.Context())
 	n.exec(fmt.Sprintf(insertMegabytes, 1))
 	n.exec("CREATE ROLE plain")

@@ -210,10 +210,7 @@ func (n *Node) Greeting() string {
 	if leads := n.ledPartitions(); len(leads) > 0 {
 		which = strings.ReplaceAll(strings.Trim(fmt.Sprint(leads), "[]"), " ", ", ")
 	}
-	user := "me"
-	if n.cfg.PasswordFile != "" {
-		user = n.Catalog().RoleByID(catalog.BootstrapRole).Name
-	}
+	user := n.Catalog().RoleByID(catalog.BootstrapRole).Name
 	join := ""
 	if address := n.cfg.ClusterAddress(); address != "" {
 		join = "  cluster     " + address + " (for --join)\n"
@@ -225,7 +222,7 @@ func (n *Node) Greeting() string {
 %s  data        %s
   partitions  %d; this node leads: %s
 
-`, version.String(), n.cfg.Node, len(n.peers.Members.Names()), host, port, user, cmp.Or(n.cfg.Database, catalog.MaintenanceDatabase), cmp.Or(n.HTTPURL(), "off"), join, n.dir.Path, len(n.Catalog().Partitions), which)
+`, version.String(), n.cfg.Node, len(n.peers.Members.Names()), host, port, user, n.cfg.Database, cmp.Or(n.HTTPURL(), "off"), join, n.dir.Path, len(n.Catalog().Partitions), which)
 }
 
 // LogGreeting logs the information in Greeting. Use it if all output must be log records.

@@ -37,7 +37,7 @@ func (n *Node) openClientPort(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	n.clients, err = sessions.Listen(l, sessions.Config{Rules: n.cfg.Access, AcceptsAliases: n.cfg.Database == "", Fail: n.life.fail, Logger: n.log, Protocol: pgwire.Config{
+	n.clients, err = sessions.Listen(l, sessions.Config{Rules: n.cfg.Access, Fail: n.life.fail, Logger: n.log, Protocol: pgwire.Config{
 		MaxConnections: n.cfg.Limits.Connections, ReservedConnections: limits.ReservedConnections, MaxMessageBytes: int(n.cfg.Limits.MessageBytes),
 		Memory: n.resources.Budget, TimeSlices: n.resources.TimeSlices, TLS: n.ports.ServerTLS(), Logger: n.log.With("part", "pgwire"), Audit: n.audit,
 	}})

@@ -211,10 +211,11 @@ func (n *Node) startPlanner(context.Context) (err error) {
 	n.sql.planner, err = planner.New(planner.Config{
 		Version: version.String(), Database: n.cfg.Database, TimeSlices: n.resources.TimeSlices, Logger: n.log.With("part", "planner"), Audit: n.audit, MaxWorkMem: n.cfg.Limits.SortBytes, Disk: n.stores.temporary,
 		SlowStatements: slog.New(loglimit.Unlimited(n.log.Handler())), Settings: n.settings(), Access: n.cfg.Access,
-		Memory:           n.resources.Budget,
-		DefaultPlacement: n.cfg.DefaultPlacement,
-		Connections:      n.cfg.Limits.Connections,
-		Snapshots:        service.DefaultMaxPins,
+		AdoptsFirstClient: n.cfg.AccessIsDefault && n.cfg.PasswordFile == "",
+		Memory:            n.resources.Budget,
+		DefaultPlacement:  n.cfg.DefaultPlacement,
+		Connections:       n.cfg.Limits.Connections,
+		Snapshots:         service.DefaultMaxPins,
 	}, planner.Dependencies{
 		Executor: n.sql.executor, Backups: n.newBackupEngine(), Catalog: n.view.Cache, Policies: n.sql.policies, Locks: n.sql.locks.Advisory, Channels: n.sql.channels, Peers: cluster,
 		Admin: n.sql.admin, Replication: n.newReplication(), Rewrites: n.sql.rewrites,

@@ -19,7 +19,7 @@ type Registry struct {
 	entries map[uint32]*Entry // by process ID
 }
 
-// Register adds a session that has been idle since info.Began. login is 0 if the session's user name has no role.
+// Register adds a session that has been idle since info.Began. login is 0 for an internal session.
 func (r *Registry) Register(info pgcatalog.Activity, login object.RoleID) *Entry {
 	info.State, info.Changed = "idle", info.Began
 	e := &Entry{pid: uint32(info.PID), login: login, info: info}

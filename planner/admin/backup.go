@@ -29,9 +29,6 @@ func BackupColumns() []session.Column {
 // Backup executes BACKUP.
 func (s *Statements) Backup(ctx context.Context, st *ast.Backup) (*portals.StaticResult, error) {
 	return s.runBackupEngine(ctx, "BACKUP", func(as backups.Session) (backups.Result, error) {
-		if st.Database != "" && st.Database == as.Alias {
-			as.InitialDatabase = st.Database
-		}
 		req := backups.BackupRequest{URL: st.URL, Database: st.Database}
 		if st.Group != nil {
 			req.Database, req.Group = s.databaseName(), s.groupRequest(st.Group)
@@ -147,9 +144,5 @@ func (s *Statements) CopyDatabase(ctx context.Context, p *plan.Plan, c *plan.Cha
 }
 
 func (s *Statements) backupSession() backups.Session {
-	var alias string
-	if s.Catalog.Database == 0 {
-		alias = s.Conn.Database
-	}
-	return backups.Session{User: s.Identity.CurrentUser(), InitialDatabase: s.InitialDatabase, Alias: alias, Settings: s.Settings.Derived.Execution}
+	return backups.Session{User: s.Identity.CurrentUser(), InitialDatabase: s.InitialDatabase, Settings: s.Settings.Derived.Execution}
 }

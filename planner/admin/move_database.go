@@ -19,7 +19,7 @@ func (s *Statements) moveDatabase(ctx context.Context, st *ast.MoveDatabase) (no
 	var database object.OID
 	if d := snap.DatabaseNamed(name); d != nil {
 		database = d.OID
-	} else if name != s.InitialDatabase && (s.Catalog.Database != 0 || name != s.Conn.Database) {
+	} else if name != s.InitialDatabase {
 		return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
 	if st.Node == nil {

@@ -105,9 +105,6 @@ type Session struct {
 	User string
 	// InitialDatabase is the name of the cluster's initial database.
 	InitialDatabase string
-	// Alias is the name under which the client reached the initial database, or "" if it is in another database. An
-	// initial database without a configured name accepts any name.
-	Alias string
 	// Settings provides the memory account, the temporary files and the channels for notices and progress.
 	Settings *stmt.Settings
 	// Begin starts a READ COMMITTED transaction that the statements of user-defined functions join. The caller ends it.

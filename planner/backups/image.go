@@ -127,11 +127,7 @@ func (img *image) describeDatabases() string {
 	for _, d := range img.Databases {
 		names = append(names, `"`+d.Name+`"`)
 	}
-	text := "The databases are: " + listNames(names) + "."
-	if d := img.initialDatabase(); d != nil && d.Name == catalog.MaintenanceDatabase {
-		text += ` The initial database is called "postgres" here, even if clients reach it under other names.`
-	}
-	return text
+	return "The databases are: " + listNames(names) + "."
 }
 
 // listNames sorts names, and joins the first ones for a message.

@@ -263,7 +263,7 @@ func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination,
 		return (m.Group == "" || m.Group == label) && r.acceptsCluster(req, m.Cluster)
 	}
 	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool {
-		return eligible(m) && (m.Database == "" || r.namesDatabase(req, m.Database))
+		return eligible(m) && (m.Database == "" || m.Database == req.Database)
 	})
 	if req.Database == "" && errors.Is(err, backup.ErrNotFound) {
 		return dest.Latest(ctx, eligible)
@@ -275,13 +275,6 @@ func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination,
 // place never chooses the backup of another cluster.
 func (r *restoreRun) acceptsCluster(req RestoreRequest, cluster string) bool {
 	return cluster == r.cfg.Cluster || !req.inPlace()
-}
-
-// namesDatabase reports whether a request asks for the only database of a backup. A placement group is restored from the session's
-// database by default, which BACKUP DATABASE may have called by its alias.
-func (r *restoreRun) namesDatabase(req RestoreRequest, name string) bool {
-	isAlias := req.Group != nil && req.Database == r.session.InitialDatabase && name == r.session.Alias
-	return name != "" && (name == req.Database || isAlias)
 }
 
 // checkDescriptors fails unless the partitions can install the image's tables and their entry tables.
@@ -318,10 +311,7 @@ func (r *restoreRun) warnAboutOtherClusters(ctx context.Context, dest *backup.De
 // selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
 func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest) error {
 	r.initialDatabase = r.session.InitialDatabase
-	name := req.Database
-	if only := r.reader.Manifest.Database; name == "" || r.namesDatabase(req, only) {
-		name = only
-	}
+	name := cmp.Or(req.Database, r.reader.Manifest.Database)
 	if r.wholeCluster = name == ""; r.wholeCluster {
 		// If a database of the backup has the name of this cluster's initial database, all databases keep their names.
 		if r.toInitial = cmp.Or(r.img.database(r.initialDatabase), r.img.initialDatabase()); r.toInitial != nil {
@@ -344,9 +334,8 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	if db.Name == catalog.EmptyDatabase {
 		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", db.Name)
 	}
-	// A new database with the session's alias would hide the initial database from its clients.
-	if (db.Name == r.initialDatabase || db.Name == r.session.Alias) && snap.DatabaseNamed(db.Name) == nil {
-		r.toInitial, r.initialDatabase = db, db.Name
+	if db.Name == r.initialDatabase && snap.DatabaseNamed(db.Name) == nil {
+		r.toInitial = db
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ func (b *binder) databaseNamed(name string) (object.OID, error) {
 	if d := b.Config.Catalog.DatabaseNamed(name); d != nil {
 		return d.OID, nil
 	}
-	if own := b.Config.Database; own != "" && own != name && name != b.Config.InitialDatabase {
+	if name != b.Config.InitialDatabase {
 		return 0, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
 	}
 	return catalog.Database, nil
@@ -29,7 +29,7 @@ func (b *binder) databaseNamed(name string) (object.OID, error) {
 func (b *binder) checkNewDatabaseName(name string) error {
 	snap := b.Config.Catalog
 	kept := (name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase) && !snap.Actor(b.Config.Role).Superuser
-	if kept || name == b.Config.Database || name == b.Config.InitialDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
+	if kept || name == b.Config.InitialDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
 		return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists", name)
 	}
 	return nil
@@ -40,7 +40,7 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	owner := b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
+		if owner, err = b.roleID(*s.Owner); err != nil {
 			return nil, err
 		}
 		b.Privileges.RequireRoleMembership(owner)

@@ -66,7 +66,7 @@ func (b *binder) alterDefaultPrivileges(s *ast.AlterDefaults) (*plan.Plan, error
 	}
 	r := &roleChanges{b: b}
 	for _, name := range creators {
-		id, err := b.ownerOrGranteeID(name)
+		id, err := b.roleID(name)
 		if err != nil {
 			return nil, err
 		}

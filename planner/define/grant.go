@@ -56,7 +56,7 @@ func (b *binder) grantees(names []ast.RoleName) (list []object.RoleID, err error
 		}
 		id := privilege.Public
 		if name.Name != "public" {
-			if id, err = b.ownerOrGranteeID(name); err != nil {
+			if id, err = b.roleID(name); err != nil {
 				return nil, err
 			}
 		}

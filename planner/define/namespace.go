@@ -58,7 +58,7 @@ func (b *binder) createSchema(ctx context.Context, s *ast.CreateSchema) (*plan.P
 	name, owner := s.Name.Name, b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.ownerOrGranteeID(*s.Owner); err != nil {
+		if owner, err = b.roleID(*s.Owner); err != nil {
 			return nil, err
 		}
 		b.Privileges.RequireRoleMembership(owner)

@@ -16,7 +16,7 @@ import (
 
 // changeOwner binds OWNER TO. The change is empty if the role already owns the object.
 func (b *binder) changeOwner(id object.OID, c catalog.ObjectClass, name ast.RoleName) (*plan.ChangePrivileges, error) {
-	owner, err := b.ownerOrGranteeID(name)
+	owner, err := b.roleID(name)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (b *binder) reassignOwned(s *ast.ReassignOwned) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	to, err := b.ownerOrGranteeID(s.To)
+	to, err := b.roleID(s.To)
 	if err != nil {
 		return nil, err
 	}

@@ -37,7 +37,7 @@ func (r *roleChanges) mutableRole(name ast.RoleName) (*catalog.Role, error) {
 	}
 	found := r.b.Config.Catalog.Role(text)
 	if found == nil {
-		return nil, r.b.noRole(text)
+		return nil, errNoRole(text)
 	}
 	role := *found
 	role.MemberOf = slices.Clone(role.MemberOf)
@@ -45,12 +45,8 @@ func (r *roleChanges) mutableRole(name ast.RoleName) (*catalog.Role, error) {
 	return &r.changed[len(r.changed)-1], nil
 }
 
-func (b *binder) noRole(name string) error {
-	err := pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
-	if name == b.Config.SessionUser {
-		return err.WithHint("A client that needs no password can connect under any name and acts as the bootstrap superuser. Use CREATE ROLE to create a role with this name.")
-	}
-	return err
+func errNoRole(name string) error {
+	return pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
 }
 
 // roleName returns the name of a role, resolving CURRENT_USER and SESSION_USER.
@@ -70,17 +66,7 @@ func (b *binder) roleID(name ast.RoleName) (object.RoleID, error) {
 	if r := b.Config.Catalog.Role(text); r != nil {
 		return r.ID, nil
 	}
-	return 0, b.noRole(text)
-}
-
-// ownerOrGranteeID is like roleID, for a role that will own an object or hold privileges. A client can be logged in
-// under a user name for which no role exists, and then acts as another role. ownerOrGranteeID resolves that user
-// name to the role that the client acts as.
-func (b *binder) ownerOrGranteeID(name ast.RoleName) (object.RoleID, error) {
-	if text := b.roleName(name); text == b.Config.User && b.Config.Catalog.Role(text) == nil {
-		return b.Config.Role, nil
-	}
-	return b.roleID(name)
+	return 0, errNoRole(text)
 }
 
 // createRole binds CREATE ROLE.
@@ -118,7 +104,9 @@ func (b *binder) createRole(s *ast.CreateRole) (*plan.Plan, error) {
 	return r.plan("CREATE ROLE"), nil
 }
 
-// checkNewRoleName rejects reserved role names.
+// CheckRoleName rejects reserved role names.
+func CheckRoleName(name string) error { return checkNewRoleName(ast.Ident{Name: name}) }
+
 func checkNewRoleName(name ast.Ident) error {
 	for _, prefix := range []string{"pg_", "ssmr_"} {
 		if strings.HasPrefix(name.Name, prefix) {
@@ -238,6 +226,10 @@ func (b *binder) alterSettings(s *ast.AlterSettings) (*plan.Plan, error) {
 	change := catalog.SettingChange{Setting: catalog.Setting{Database: s.Database}}
 	if d := b.Config.Catalog.DatabaseNamed(s.Database); d != nil {
 		change.DatabaseOID = d.OID
+	} else if !slices.Contains([]string{"", catalog.MaintenanceDatabase, catalog.TemplateDatabase}, s.Database) { // a login creates these two
+		if _, err := b.databaseNamed(s.Database); err != nil {
+			return nil, err
+		}
 	}
 	tag := "ALTER ROLE"
 	if s.OfDatabase {

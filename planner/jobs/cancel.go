@@ -94,7 +94,7 @@ func (e *entry) clientRole(snap *catalog.Snapshot) *catalog.Role {
 	if e.owner == nil || isInternal(e.owner) {
 		return nil
 	}
-	return cmp.Or(snap.Role(e.owner.User), snap.RoleByID(catalog.BootstrapRole)) // a user without a role is a superuser
+	return cmp.Or(snap.Role(e.owner.User), snap.RoleByID(catalog.BootstrapRole)) // only a superuser may cancel the job of a dropped role
 }
 
 // belongsTo reports whether an actor has the privileges of the job's role, or those of its client.

@@ -168,9 +168,6 @@ func (s *Source) UncheckedOIDOf(t datum.Type, name string) (uint32, error) {
 		if r := s.Role(last); r != nil && len(parts) == 1 {
 			return uint32(r.ID), nil
 		}
-		if s.Actor != nil && last == s.User && len(parts) == 1 {
-			return uint32(s.Actor.ID), nil
-		}
 		return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", last)
 	case datum.RegCollation.OID:
 		path := s.Path

@@ -1,8 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -18,24 +16,9 @@ func pgRoles(r *rowEmitter) {
 	r.roles(func(*catalog.Role) datum.Datum { return text("********") })
 }
 
-// guestRole is the OID that is shown for a client that connected without an existing role.
-const guestRole = catalog.Admin + 1
-
-// shownRoles returns all roles. If the client's user name matches no role, it adds a synthetic role of that name,
-// because tools look up the privileges of current_user.
-func (s *Source) shownRoles() []catalog.Role {
-	if s.Guest == "" || s.Role(s.Guest) != nil {
-		return s.Roles
-	}
-	guest := catalog.Bootstrap()
-	guest.ID, guest.Name = guestRole, s.Guest
-	return append(slices.Clip(s.Roles), guest)
-}
-
 func (r *rowEmitter) roles(secret func(*catalog.Role) datum.Datum) {
-	roles := r.shownRoles()
-	for i := range roles {
-		role := &roles[i]
+	for i := range r.Roles {
+		role := &r.Roles[i]
 		r.set("oid", integer(role.ID))
 		r.set("rolname", text(role.Name))
 		r.set("rolsuper", datum.NewBool(role.Superuser))
@@ -75,9 +58,8 @@ func (s *Source) settingsOf(role object.RoleID, database string) datum.Datum {
 // pgUser computes pg_user and pg_shadow, which list the roles that can log in.
 func pgUser(r *rowEmitter) {
 	shadow := r.relation.Name == "pg_shadow"
-	roles := r.shownRoles()
-	for i := range roles {
-		role := &roles[i]
+	for i := range r.Roles {
+		role := &r.Roles[i]
 		if !role.Login {
 			continue
 		}
@@ -148,7 +130,7 @@ func pgDbRoleSetting(r *rowEmitter) {
 	for _, set := range r.Snapshot.Settings {
 		o := owner{set.Role, set.Database}
 		other := r.DatabaseNamed(o.database)
-		if seen[o] || o.database != "" && o.database != r.Database && o.database != r.FirstDatabase && other == nil {
+		if seen[o] || o.database != "" && o.database != r.FirstDatabase && other == nil {
 			continue
 		}
 		seen[o] = true

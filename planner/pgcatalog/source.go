@@ -25,11 +25,6 @@ type Source struct {
 type Session struct {
 	// Actor is the role whose privileges are checked. If it is nil, everything is allowed.
 	Actor *catalog.Actor
-	// User is the name that the session shows for Actor. It may differ from the role's name, because a client that
-	// did not have to authenticate may have connected under any name.
-	User string
-	// Guest is the user name of a client that connected without an existing role. It is empty for other clients.
-	Guest string
 	// Path is the schema search path, including pg_catalog.
 	Path     []object.OID
 	Database string

@@ -279,7 +279,7 @@ func (q inquiry) privilegeTarget(snap *catalog.Snapshot, function string, args [
 		if d := snap.DatabaseNamed(args[0]); d != nil {
 			return catalog.RequiredPrivilege{OID: d.OID, Class: catalog.DatabaseClass}, nil
 		}
-		if args[0] != q.source.Database && args[0] != q.source.FirstDatabase {
+		if args[0] != q.source.FirstDatabase {
 			return catalog.RequiredPrivilege{}, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", args[0])
 		}
 		return catalog.RequiredPrivilege{OID: catalog.Database, Class: catalog.DatabaseClass}, nil
@@ -337,9 +337,6 @@ func (q inquiry) roleNamed(snap *catalog.Snapshot, name string) (object.RoleID, 
 	}
 	if r := snap.Role(name); r != nil {
 		return r.ID, nil
-	}
-	if name == q.source.User {
-		return q.source.Actor.ID, nil
 	}
 	return 0, pgerror.New(pgerror.UndefinedObject, "role \"%s\" does not exist", name)
 }

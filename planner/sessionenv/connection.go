@@ -1,7 +1,6 @@
 package sessionenv
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -20,7 +19,6 @@ import (
 // Connection describes the client of a session and sends notices to it.
 type Connection struct {
 	session.Startup
-	RealDatabase string // like Database, but never an alias; empty without a login
 
 	Owner    quota.Owner         // the role whose quotas apply
 	Disk     *spill.Account      // temporary files for data that exceeds work_mem
@@ -34,9 +32,6 @@ type Connection struct {
 	Meter       CancellationMeter // meter of output
 	Closed      bool
 }
-
-// AuditedDatabase returns the database's name for logs. After the login, it is never an alias.
-func (c *Connection) AuditedDatabase() string { return cmp.Or(c.RealDatabase, c.Database) }
 
 // OutputFormat returns a copy of f whose conversions can be canceled. The copy is valid until the next call.
 func (c *Connection) OutputFormat(f *datum.Format, timeout time.Duration) *datum.Format {

@@ -15,7 +15,7 @@ type Identity struct {
 	Catalog *Catalog
 	Values  *settings.Values
 
-	Login object.RoleID // role that logged in; 0 for a client without a role, which has all privileges
+	Login object.RoleID // role that logged in; 0 in an internal session, which acts as the bootstrap role
 	// AssumedRoles maps each role name used in SET ROLE or SET SESSION AUTHORIZATION to the ID that the name
 	// referred to when that statement ran.
 	AssumedRoles  map[string]object.RoleID
@@ -47,17 +47,10 @@ func (ident *Identity) RoleOf(id object.RoleID) *catalog.Role {
 }
 
 // CurrentUser returns the present name of the current role, or "" if that role has been dropped.
-func (ident *Identity) CurrentUser() string { return ident.presentName(ident.Acting) }
+func (ident *Identity) CurrentUser() string { return ident.RoleOf(ident.Acting.ID).Name }
 
 // SessionUser is like CurrentUser, for the session user.
-func (ident *Identity) SessionUser() string { return ident.presentName(ident.Owner) }
-
-func (ident *Identity) presentName(role NamedRole) string {
-	if ident.Login == 0 && role == ident.authenticated() { // the client logged in under a name that has no role
-		return role.Name
-	}
-	return ident.RoleOf(role.ID).Name
-}
+func (ident *Identity) SessionUser() string { return ident.RoleOf(ident.Owner.ID).Name }
 
 // NamedRole is a role ID together with the name under which the session assumed the role. That name may belong to
 // another role by now, so it must not decide what the session may do.
@@ -110,9 +103,6 @@ func (ident *Identity) checkChange(key, name string) error {
 		return nil
 	}
 	role := ident.Catalog.Current().Role(name)
-	if role == nil && name == login.Name && ident.Login == 0 { // the client logged in under a name that has no role
-		role = ident.RoleOf(login.ID)
-	}
 	if role == nil && ident.Frame.Ctx != nil { // the role may have just been created
 		_ = ident.Catalog.Node.Refresh(ident.Frame.Ctx)
 		role = ident.Catalog.Current().Role(name)

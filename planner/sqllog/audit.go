@@ -60,7 +60,7 @@ func (l *Log) Audit(st *prepared.Statement, p *plan.Plan, err error) {
 func (l *Log) AuditRoleChange(parameter, value string, err error) {
 	if log := l.AuditLogger; log != nil {
 		logOutcome(log, "change of "+parameter, err, []any{"user", l.Conn.User, "role", l.Identity.Acting.Name, "to", value,
-			"database", l.Conn.AuditedDatabase(), "client", l.Conn.Remote})
+			"database", l.Conn.Database, "client", l.Conn.Remote})
 	}
 }
 

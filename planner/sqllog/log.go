@@ -25,5 +25,5 @@ type Log struct {
 
 // logAttrs returns the attributes that identify the session in a log record.
 func (l *Log) logAttrs() []any {
-	return []any{"user", l.Conn.User, "role", l.Identity.Acting.Name, "database", l.Conn.AuditedDatabase(), "client", l.Conn.Remote}
+	return []any{"user", l.Conn.User, "role", l.Identity.Acting.Name, "database", l.Conn.Database, "client", l.Conn.Remote}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
 )
 
 // TableCounts holds the number of a database's tables that have the policy auto, and the number of the others.
@@ -35,14 +34,6 @@ func CountTables(snap *catalog.Snapshot) map[object.OID]TableCounts {
 		counts[database] = c
 	}
 	return counts
-}
-
-// InitialDatabase returns the name that a session sees for the initial database, as in pg_database.
-func InitialDatabase(session *pgcatalog.Source) string {
-	if session.DatabaseOID() == catalog.Database {
-		return session.Session.Database
-	}
-	return session.FirstDatabase
 }
 
 // DatabaseName returns "" if the database has been dropped.

@@ -21,7 +21,7 @@ import (
 type Viewer struct {
 	// Actor sees NULL for the keys and other user data that it may not read.
 	Actor *catalog.Actor
-	// InitialDatabase is the session's name for the initial database.
+	// InitialDatabase is the name of the initial database.
 	InitialDatabase string
 	// Reserve charges the session for the memory of a large result. It may be nil.
 	Reserve func(bytes int64) error

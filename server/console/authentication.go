@@ -43,7 +43,7 @@ func (c *Console) logIn(r *request) (any, error) {
 		return nil, pgerror.New(pgerror.ProtocolViolation, "user and database must be names of 1 to %d bytes", maxNameBytes)
 	}
 	l, token, err := c.admit(r, given)
-	attrs := []any{"user", given.User, "database", c.realDatabase(given.Database), "client", r.RemoteAddr, "encrypted", r.TLS != nil, "console", true}
+	attrs := []any{"user", given.User, "database", given.Database, "client", r.RemoteAddr, "encrypted", r.TLS != nil, "console", true}
 	if err != nil {
 		e := c.clientError(err)
 		if attrs = append(attrs, "sqlstate", e.Code, "reason", e.Message); c.cfg.Audit != nil {
@@ -57,13 +57,6 @@ func (c *Console) logIn(r *request) (any, error) {
 		c.cfg.Audit.Info("login", append(attrs, "proved", l.method != auth.Trust)...)
 	}
 	return map[string]string{"token": token, "user": l.user, "database": l.database}, nil
-}
-
-// realDatabase returns the name of the database that a login to name opens.
-func (c *Console) realDatabase(name string) string {
-	client := auth.Client{Database: name}
-	_, _ = c.deps.Access.Rule(&client) // replaces an alias
-	return client.Database
 }
 
 // admit authenticates a user and records the login.
@@ -109,7 +102,7 @@ func (c *Console) requiredMethod(r *http.Request, user, database string) (auth.M
 	switch {
 	case method == auth.Trust && !c.isLocal(r):
 		method = auth.Password
-	case method == auth.Trust && rule.RequireCertName: // the client has proved its name, so the role must exist
+	case method == auth.Trust && rule.RequireCertName: // the client has proved its name
 		method = auth.Certificate
 	}
 	if method == auth.Password && !c.acceptsPasswords(r) {

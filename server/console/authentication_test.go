@@ -27,7 +27,7 @@ func TestLoginRules(t *testing.T) {
 		{"trust", local, trust, "ada", "", nil, ok},
 		{"trust, IPv4 host", local, trust, "ada", "", []option{host("127.0.0.1:8433")}, ok},
 		{"trust, IPv6 host", local, trust, "ada", "", []option{host("[::1]:8433")}, ok},
-		{"trust, no such role", local, trust, "me", "", nil, ok},
+		{"trust, no such role", local, trust, "me", "", nil, "28000"},
 		{"trust, no LOGIN attribute", local, trust, "pg_monitor", "", nil, "not permitted to log in"},
 		{"trust, exposed listener", Config{}, trust, "ada", "", nil, noTLS},
 		{"trust, DNS rebinding", local, trust, "ada", "", []option{host("evil.example:8433")}, noTLS},
@@ -181,5 +181,12 @@ func TestTablesAreBounded(t *testing.T) {
 	}
 	if _, err := logins.add(login{}, now.Add(2*loginIdleTimeout)); err != nil {
 		t.Errorf("expired logins still count: %v", err)
+	}
+}
+
+func TestUnknownDatabase(t *testing.T) {
+	r := newFixture(t, Config{Loopback: true}).send("POST", "/api/login", credentials{User: "postgres", Database: "postgers"})
+	if r.Code == http.StatusOK || !strings.Contains(r.Body.String(), "3D000") {
+		t.Errorf("got %d %s, want 3D000", r.Code, r.Body)
 	}
 }

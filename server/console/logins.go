@@ -27,8 +27,7 @@ const (
 type login struct {
 	user, database string
 	method         auth.Method
-	// role and secret are the role's ID and password verifier at the time of the login. They are zero if a trust
-	// rule admitted a name that no role has.
+	// role and secret are the role's ID and password verifier at the time of the login.
 	role          object.RoleID
 	secret        string
 	started, used time.Time
@@ -38,7 +37,7 @@ type login struct {
 // and has the same valid password.
 func (l *login) matches(r *catalog.Role, now time.Time) bool {
 	if r == nil {
-		return l.role == 0
+		return false
 	}
 	expired := l.method == auth.Password && !r.ValidUntil.IsZero() && now.After(r.ValidUntil)
 	return r.ID == l.role && r.Secret == l.secret && !expired

@@ -15,7 +15,7 @@ type roleRequests struct {
 }
 
 // enter counts a request, or fails if the role already has maxRequestsPerRole. It does not count the requests of
-// superusers, which include the users without a role.
+// superusers.
 func (q *roleRequests) enter(r *request, role *catalog.Role) error {
 	if role == nil || role.Superuser {
 		return nil

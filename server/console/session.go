@@ -52,13 +52,6 @@ func (c *Console) openSession(r *request, l login) (*sqlSession, error) {
 			"role": "none", "session_authorization": l.user, "search_path": "pg_catalog", "statement_timeout": "0", "lock_timeout": "0",
 		},
 	}
-	start.CheckDatabase = func(name string) error {
-		method, err := c.requiredMethod(r.Request, l.user, name)
-		if err == nil && method != l.method && method != auth.Trust {
-			return pgerror.New(pgerror.InvalidAuthorization, "database %q requires another authentication method", name)
-		}
-		return err
-	}
 	if r.TLS != nil {
 		start.TLS, start.Cipher = strings.Replace(tls.VersionName(r.TLS.Version), " ", "v", 1), tls.CipherSuiteName(r.TLS.CipherSuite)
 	}

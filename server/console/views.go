@@ -1,14 +1,12 @@
 package console
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -94,7 +92,7 @@ func (c *Console) heatMap(s *sqlSession) any {
 		database = d.OID
 	}
 	snap = snap.ForDatabase(database)
-	return c.history.heatMap(snap, snap.Actor(cmp.Or(s.login.role, catalog.BootstrapRole)))
+	return c.history.heatMap(snap, snap.Actor(s.login.role))
 }
 
 // tenantMeasures lists the columns of ssmr.groups by which tenants can be sorted.

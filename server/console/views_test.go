@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/status"
@@ -185,9 +186,9 @@ func TestDatabaseSettingsDoNotAffectQueries(t *testing.T) {
 	f.handler = f.view(func(s *sqlSession) (response, error) {
 		return response{"got": s.query("SELECT current_user AS role, current_setting('statement_timeout') AS timeout")}, nil
 	})
-	token, _ := f.logins.add(login{user: "me", database: "postgres", method: "trust"}, f.now)
+	token, _ := f.logins.add(login{user: "postgres", role: catalog.BootstrapRole, database: "postgres", method: "trust"}, f.now)
 	r := f.send("GET", "/", nil, header("Authorization", "Bearer "+token))
-	if got := string(member[json.RawMessage](t, r, "got")); got != `{"rows":[{"role":"me","timeout":"0"}]}` {
+	if got := string(member[json.RawMessage](t, r, "got")); got != `{"rows":[{"role":"postgres","timeout":"0"}]}` {
 		t.Errorf("got %s", got)
 	}
 }
@@ -203,7 +204,7 @@ func TestSessionsAreReadOnlyAndBounded(t *testing.T) {
 			"types": s.query("SELECT ARRAY[1, NULL] a, true b, 'NaN'::float8 c, '1970-01-01 00:00:01+00'::timestamptz d, '{}'::jsonb e"),
 		}, nil
 	})
-	token, _ := f.logins.add(login{user: "me", database: "postgres", method: "trust"}, f.now)
+	token, _ := f.logins.add(login{user: "postgres", role: catalog.BootstrapRole, database: "postgres", method: "trust"}, f.now)
 	r := f.send("GET", "/", nil, header("Authorization", "Bearer "+token))
 	if e := member[section](t, r, "write").Error; e == nil || e.Code != "25006" {
 		t.Errorf("a write gave %v", e)

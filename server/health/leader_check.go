@@ -42,7 +42,7 @@ type LeaderCheck struct {
 	Directory Directory
 	// LeaderOf returns the leader that this node's replica of a partition knows, or "".
 	LeaderOf func(object.PartitionID) object.NodeID
-	// FirstDatabase is the name of the initial database. If it is empty, every unknown name refers to that database.
+	// FirstDatabase is the name of the initial database.
 	FirstDatabase string
 	// Secret must be the same on all nodes.
 	Secret []byte
@@ -90,7 +90,7 @@ func (c *LeaderCheck) wantsClients(id object.PartitionID) bool {
 // partition returns the partition that a query asks about.
 func (c *LeaderCheck) partition(ctx context.Context, query url.Values) object.PartitionID {
 	snap, name := c.Directory.Catalog(), query.Get("database")
-	database, known := object.OID(0), c.FirstDatabase == "" || name == c.FirstDatabase
+	database, known := object.OID(0), name == c.FirstDatabase
 	if d := snap.DatabaseNamed(name); d != nil {
 		database, known = d.OID, true
 	}

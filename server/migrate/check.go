@@ -47,9 +47,6 @@ func (m *Migration) Check(ctx context.Context) error {
 // check is like Check. It sets m.tables and returns the source's objects.
 func (m *Migration) check(ctx context.Context) ([]object, error) {
 	m.observer.Progress("checking", 0, 0, "")
-	if err := m.checkTargetExists(ctx); err != nil {
-		return nil, err
-	}
 	version, err := queryValue[int](ctx, m.source, "SELECT current_setting('server_version_num')::int / 10000")
 	if err != nil {
 		return nil, err
@@ -110,26 +107,6 @@ func (m *Migration) checkConfinement(ctx context.Context) error {
 	known, err := queryValue[bool](ctx, m.target, "SELECT EXISTS (SELECT FROM pg_settings WHERE name = 'ssmr.confine_code' AND vartype = 'bool')")
 	if err == nil && !known {
 		return failf("the target would run the source's functions as a superuser\nHINT: Upgrade it to this command's version of ssmr.")
-	}
-	return err
-}
-
-// checkTargetExists fails if the target's name is only an alias of ssmr's initial database, whose OID is 5. A session
-// sees its own alias in pg_database, so the name is looked up from the database postgres.
-func (m *Migration) checkTargetExists(ctx context.Context) error {
-	name, err := queryValue[string](ctx, m.target, "SELECT CASE WHEN "+thisDatabase+" <> 5 THEN '' ELSE current_database()::text END")
-	if err != nil || name == "" || name == "postgres" {
-		return err
-	}
-	other := &database{label: "the target's database postgres", config: m.target.config.Copy()}
-	other.config.Database = "postgres"
-	defer other.close()
-	if err := other.connect(ctx); err != nil {
-		return err
-	}
-	exists, err := queryValue[bool](ctx, other, "SELECT EXISTS (SELECT FROM pg_database WHERE datname::text = $1)", name)
-	if err == nil && !exists {
-		return failf("database %[1]s does not exist in the target\nHINT: Connect to the database postgres in ssmr, and run \"CREATE DATABASE %[1]s\".", m.target.name)
 	}
 	return err
 }

@@ -34,10 +34,8 @@ type Config struct {
 	// Protocol configures the server. Listen sets its fields Access and ForwardCancel.
 	Protocol pgwire.Config
 	Rules    auth.Rules
-	// AcceptsAliases is true if unknown names lead to the first database, whose name is then postgres.
-	AcceptsAliases bool
-	Fail           func(error) // stops the node
-	Logger         *slog.Logger
+	Fail     func(error) // stops the node
+	Logger   *slog.Logger
 }
 
 // Backend contains the parts of a node that logins and sessions need.
@@ -133,13 +131,9 @@ func (c Connectionless) Open(ctx context.Context, start session.Startup) (sessio
 }
 
 // Rule returns the access rule that matches a client. During startup the roles are unknown, so it fails if the
-// answer depends on a role's memberships. It replaces an alias in c.Database with the real name.
+// answer depends on a role's memberships.
 func (p *Port) Rule(c *auth.Client) (rule *auth.Rule, err error) {
 	snap := p.Catalog()
-	isTemplate := c.Database == catalog.TemplateDatabase || c.Database == catalog.EmptyDatabase
-	if p.cfg.AcceptsAliases && snap != nil && !isTemplate && snap.DatabaseNamed(c.Database) == nil {
-		c.Database = catalog.MaintenanceDatabase
-	}
 	if snap == nil {
 		c.Member = func(string) bool {
 			err = errStartingUp()

@@ -97,7 +97,7 @@ const (
 func runGroupMove(r *reporter, o options) {
 	m := &groupMoveBench{r: r, o: o}
 	for _, n := range harness.Start(r, o.nodes, o.serverFlags()...).Nodes {
-		m.nodes = append(m.nodes, system{name: "ssmr", host: n.SQL, user: "test", database: "test"})
+		m.nodes = append(m.nodes, system{name: "ssmr", host: n.SQL, user: "postgres", database: "postgres"})
 	}
 	ctx := context.Background()
 	conn := m.connect(ctx, 0)

@@ -289,7 +289,7 @@ func startCluster(r *reporter, o options, program string, flags ...string) syste
 		}
 		n.Start()
 	}
-	s := system{name: name, host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol, nodes: cluster.Nodes}
+	s := system{name: name, host: cluster.Nodes[0].SQL, user: "postgres", database: "postgres", protocol: o.protocol, nodes: cluster.Nodes}
 	for _, n := range cluster.Nodes {
 		n.WaitReady(time.Minute)
 		s.pids, s.hosts = append(s.pids, n.Pid()), append(s.hosts, n.SQL)

@@ -30,7 +30,6 @@ func runMigrate(r *reporter, o options) {
 	source := system{name: "postgres", host: harness.StartLogicalPostgres(r).Address, user: "postgres", database: "postgres"}
 	useProcessors(r, half, half)
 	target := startCluster(r, o, "")
-	target.database = "postgres" // the command rejects an alias of the initial database
 	app := source
 	app.user = "app"
 	connect := func(s system) *pgx.Conn {

@@ -91,7 +91,7 @@ func runPlacements(r *reporter, o options) {
 	cluster := harness.Start(r, o.nodes, o.serverFlags("--plugins-dir", buildPolicies(r), "--plugins-call-timeout", "10s")...)
 	var nodes []system
 	for _, n := range cluster.Nodes {
-		nodes = append(nodes, system{name: "ssmr", host: n.SQL, user: "test", database: "test", protocol: o.protocol})
+		nodes = append(nodes, system{name: "ssmr", host: n.SQL, user: "postgres", database: "postgres", protocol: o.protocol})
 	}
 	s := nodes[0]
 	conn, err := pgx.Connect(context.Background(), s.dsn())

@@ -12,7 +12,7 @@ func runTLS(r *reporter, o options) {
 	pg := startPostgres(r, o)
 	harness.SecurePostgres(r, pg.host, dir, "n1", "host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust")
 	cluster := harness.Start(r, min(o.nodes, 3), o.serverFlags("--tls-dir", dir)...)
-	ssmr := system{name: "ssmr", host: cluster.Nodes[0].SQL, user: "test", database: "test", protocol: o.protocol}
+	ssmr := system{name: "ssmr", host: cluster.Nodes[0].SQL, user: "postgres", database: "postgres", protocol: o.protocol}
 	prepare(r, []system{pg, ssmr})
 	fmt.Printf("%8s %-10s %12s %12s %8s\n", "clients", "system", "plain tps", "TLS tps", "ratio")
 	for _, n := range o.clients {

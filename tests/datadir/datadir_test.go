@@ -128,6 +128,7 @@ func check(t *testing.T, node *server.Node, script string, version int, restored
 		out := run(t, conn, d.Input)
 		if d.HasArg("hide-times") {
 			out = leadingTime.ReplaceAllString(out, "(time)")
+			out = strings.ReplaceAll(out, "|test|", "|postgres|") // the user who made the fixtures before version 14
 		}
 		return out
 	})

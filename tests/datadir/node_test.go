@@ -53,7 +53,7 @@ func awaitPlugin(t *testing.T, node *server.Node) {
 
 func connect(t *testing.T, node *server.Node, changes ...func(*pgx.ConnConfig)) *pgx.Conn {
 	t.Helper()
-	cfg, err := pgx.ParseConfig("postgres://test@" + node.Addr().String() + "/test?sslmode=disable")
+	cfg, err := pgx.ParseConfig("postgres://postgres@" + node.Addr().String() + "/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}

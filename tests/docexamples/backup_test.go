@@ -24,7 +24,7 @@ func TestBackupGuide(t *testing.T) {
 			psql -Xq shop -c "CREATE TABLE item (id int PRIMARY KEY); INSERT INTO item SELECT generate_series(1, 1000)"
 			`+strings.ReplaceAll(script, "file:///var/backups/ssmr", `"$URL"`)+`
 			psql -XAt shop_copy -c "SELECT 'sum ' || sum(id) FROM item"`)
-		cmd.Env = append(harness.Environ(), "SERVER="+harness.Binary(t), "URL="+url, "PGHOST="+host, fmt.Sprint("PGPORT=", port))
+		cmd.Env = append(harness.Environ(), "SERVER="+harness.Binary(t), "URL="+url, "PGHOST="+host, fmt.Sprint("PGPORT=", port), "PGUSER=postgres")
 		out, err := cmd.CombinedOutput()
 		t.Logf("%s", out)
 		if err != nil || !strings.Contains(string(out), "sum 500500") {

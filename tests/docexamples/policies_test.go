@@ -37,9 +37,9 @@ func TestPolicies(t *testing.T) {
 		case "sh":
 			script.WriteString(b[2] + "jobs -p >" + jobs + "\n")
 		case "sql":
-			script.WriteString("psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U me postgres <<'END OF SQL'\n" + b[2] + "END OF SQL\n")
+			script.WriteString("psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U postgres <<'END OF SQL'\n" + b[2] + "END OF SQL\n")
 		case "sql error": // the guide shows a statement that must fail
-			script.WriteString("if psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U me postgres <<'END OF SQL'\n" + b[2] + "END OF SQL\nthen exit 1; fi\n")
+			script.WriteString("if psql -X -a -v ON_ERROR_STOP=1 -h 127.0.0.1 -p 5433 -U postgres <<'END OF SQL'\n" + b[2] + "END OF SQL\nthen exit 1; fi\n")
 		case "text":
 		default:
 			t.Fatalf("a block of %s is not tested", b[1])

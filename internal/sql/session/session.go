@@ -25,9 +25,6 @@ type Startup struct {
 	// Authenticated is true if the client proved that it is User, by password or certificate. A client admitted by
 	// a trust rule could have claimed any name.
 	Authenticated bool
-	// CheckDatabase, if not nil, receives the real name of the database that the session is about to open. An error
-	// rejects the login. Database may be an alias, or may have been created or dropped since the client was admitted.
-	CheckDatabase func(name string) error
 	// Options holds the run-time parameters of the startup packet, including those in its "options" string, by
 	// lower-case name.
 	Options map[string]string

@@ -57,7 +57,7 @@ func (sc *Scanner) virtual(ctx context.Context, t *plan.VirtualTable) ([][]datum
 	}
 	snap, viewer := sc.Catalog(), status.Viewer{Actor: sc.Actor(), Reserve: func(bytes int64) error { return sc.Held.Add(ctx, bytes) }}
 	if sc.Settings.Catalog != nil {
-		viewer.InitialDatabase = status.InitialDatabase(sc.Settings.Catalog())
+		viewer.InitialDatabase = sc.Settings.Catalog().FirstDatabase
 		snap = snap.ForDatabase(sc.Settings.Catalog().Snapshot.Database)
 	}
 	if t.Kind == plan.CrossingsTable || t.Kind == plan.LocalityTable {

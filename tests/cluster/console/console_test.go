@@ -198,7 +198,7 @@ func TestRecoveredCluster(t *testing.T) {
 // TestHostileDataAndPrivileges logs in with passwords over TLS, as a superuser and as roles that may not read keys.
 func TestHostileDataAndPrivileges(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "ssmr.yaml")
-	if err := os.WriteFile(config, []byte("access:\n  - host all test all trust\n  - hostssl all all all scram-sha-256\n"), 0o600); err != nil {
+	if err := os.WriteFile(config, []byte("access:\n  - hostnossl all postgres all trust\n  - hostssl all all all scram-sha-256\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c := harness.Start(t, 1, "--config", config, "--tls-dir", harness.Certificates(t, []string{"n1"}, nil))

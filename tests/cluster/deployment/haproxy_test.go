@@ -40,7 +40,7 @@ func startHAProxy(t *testing.T, program string, nodes []*harness.Node) (database
 // the SQL expression names.
 func reachedLeader(t *testing.T, nodes []*harness.Node, address, leader string) (*harness.Node, error) {
 	ctx := harness.StepContext(t)
-	conn, err := pgx.Connect(ctx, "postgres://test@"+address+"/shop?sslmode=disable")
+	conn, err := pgx.Connect(ctx, "postgres://postgres@"+address+"/shop?sslmode=disable")
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func TestLowFileDescriptorLimit(t *testing.T) {
 	wellBehavedClient := harness.Connect(t, node)
 	harness.MustExec(t, wellBehavedClient, "CREATE TABLE t (id int PRIMARY KEY, v text)")
 	for range 1100 {
-		dial(t, node).send(startup("user", "mallory", "database", "x"))
+		dial(t, node).send(startup("user", "postgres"))
 	}
 	for i := range 10 {
 		harness.MustExec(t, wellBehavedClient, "INSERT INTO t SELECT g, repeat(md5(g::text), 100) FROM generate_series($1::int, $1 + 999) g", i*1000)

@@ -60,7 +60,7 @@ func floods() []flood {
 		{name: "wrong proofs", clients: 50, begin: startup("user", "eve"), first: frame('p', "SCRAM-SHA-256", int32(20), []byte("n,,n=,r=abcdefghijkl")), next: func(int) []byte {
 			return frame('p', []byte("c=biws,r=abcdefghijkl,p=AAAA"))
 		}, reads: readsAll},
-		{name: "many settings", clients: 50, begin: startup(append([]string{"user", "m", "options", strings.Repeat("-c a.b=c ", 900)}, slices.Repeat([]string{"x", ""}, 300)...)...), reads: readsAll},
+		{name: "many settings", clients: 50, begin: startup(append([]string{"user", "postgres", "options", strings.Repeat("-c a.b=c ", 900)}, slices.Repeat([]string{"x", ""}, 300)...)...), reads: readsAll},
 		{name: "cancel requests", clients: 50, begin: frame(0, int32(80877102), int32(1), int32(2))[1:], reads: readsAll, next: func(int) []byte { return []byte{0} }},
 		{name: "COPY that stalls", clients: 200, first: query("COPY victim FROM STDIN"), reads: readsAll},
 		{name: "COPY with a false length", clients: 100, first: append(query("COPY victim FROM STDIN"), 'd', 3, 0xff, 0xff, 0xff), next: func(int) []byte { return []byte{'1'} }, pause: 100 * time.Millisecond, reads: readsAll},
@@ -183,7 +183,7 @@ func (f *flood) client(ctx context.Context, address string) {
 func (f *flood) flow(ctx context.Context, conn net.Conn) {
 	begin := f.begin
 	if begin == nil {
-		begin = startup("user", "mallory", "database", "x")
+		begin = startup("user", "postgres")
 	}
 	read := make(chan struct{})
 	go func() {

@@ -23,14 +23,14 @@ func TestLogins(t *testing.T) { testcluster.Run(t, testLogins) }
 
 func testLogins(t *testing.T) {
 	dir := harness.Certificates(t, []string{"n1", "n2", "n3"}, []string{"ada", "eve"})
-	rules := "host postgres test localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
+	rules := "host postgres postgres localhost trust; hostssl sealed all all cert; hostssl all all all scram-sha-256; host plain ada all scram-sha-256; host plain all all reject"
 	cluster := testcluster.Start(t, 3, "--tls-dir", dir, "--access", rules)
 	admin, err := cluster.Nodes[0].Connect(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer admin.Close(t.Context())
-	for _, sql := range []string{"CREATE USER ada PASSWORD 'lovelace'", "CREATE ROLE eve PASSWORD 'apple'", "CREATE DATABASE sealed", "CREATE DATABASE plain"} {
+	for _, sql := range []string{"CREATE USER ada PASSWORD 'lovelace'", "CREATE ROLE eve PASSWORD 'apple'", "CREATE DATABASE app", "CREATE DATABASE sealed", "CREATE DATABASE plain"} {
 		if _, err := admin.Exec(t.Context(), sql); err != nil {
 			t.Fatalf("%s: %v", sql, err)
 		}
@@ -95,7 +95,7 @@ func TestPasswordLoginWithoutMajority(t *testing.T) {
 }
 
 func testPasswordLoginWithoutMajority(t *testing.T) {
-	rules := "host all test localhost trust; host all ada all scram-sha-256; host all +staff all scram-sha-256"
+	rules := "host all postgres localhost trust; host all ada all scram-sha-256; host all +staff all scram-sha-256"
 	cluster := testcluster.Start(t, 3, "--timing-leader-wait", "4s", "--access", rules, "--insecure")
 	left := cluster.Nodes[0]
 	harness.MustExec(t, harness.Connect(t, left), "CREATE USER ada PASSWORD 'right'; CREATE ROLE staff; CREATE USER bob PASSWORD 'right' IN ROLE staff")

@@ -402,7 +402,7 @@ func testRestartWithoutMajority(t *testing.T) {
 	left.Start()
 	left.WaitLog("cannot reach a majority")
 	poll.Until(t, "the node has started", func() bool {
-		_, err := left.ConnectDSN(harness.StepContext(t), strings.Replace(left.DSN(), "test@", "barred@", 1))
+		_, err := left.ConnectDSN(harness.StepContext(t), strings.Replace(left.DSN(), "postgres@", "barred@", 1))
 		code := harness.SQLState(err)
 		if code != "28000" && code != "57P03" {
 			t.Fatalf("logging in as a role without LOGIN: %v", err)

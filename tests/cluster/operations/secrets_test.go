@@ -89,7 +89,7 @@ func testPasswordsNeverAppearInOutput(t *testing.T) {
 		}
 	}
 	for _, line := range []string{
-		`msg="schema change" node=n1 part=audit user=test role=test database=postgres`, `statement="CREATE TABLE accounts (id int PRIMARY KEY)"`,
+		`msg="schema change" node=n1 part=audit user=postgres role=postgres database=postgres`, `statement="CREATE TABLE accounts (id int PRIMARY KEY)"`,
 		`msg="role change" node=n1`, `statement="CREATE ROLE ada LOGIN PASSWORD '...'"`, "msg=login ", `msg="login refused"`,
 	} {
 		if !strings.Contains(outputs["audit log"], line) {
@@ -189,7 +189,7 @@ func TestTLSLeavesNoPlaintext(t *testing.T) {
 	harness.MustExec(t, harness.Connect(t, cluster.Nodes[0]), "GRANT CREATE ON SCHEMA public TO ada")
 	client := record(t, cluster.Nodes[1].SQL)
 	ctx := harness.StepContext(t)
-	conn, err := pgx.Connect(ctx, "postgres://ada:"+marked+"@"+client.address+"/app?sslmode=verify-full&sslrootcert="+filepath.Join(dir, "ca.crt"))
+	conn, err := pgx.Connect(ctx, "postgres://ada:"+marked+"@"+client.address+"/postgres?sslmode=verify-full&sslrootcert="+filepath.Join(dir, "ca.crt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -222,7 +222,7 @@ func TestTLSLeavesNoPlaintext(t *testing.T) {
 	}
 	// As a control, check that the recorder does find text in an unencrypted connection.
 	plain := record(t, cluster.Nodes[0].SQL)
-	open, err := pgx.Connect(ctx, "postgres://me@"+plain.address+"/app?sslmode=disable")
+	open, err := pgx.Connect(ctx, "postgres://postgres@"+plain.address+"/postgres?sslmode=disable")
 	if err != nil {
 		t.Fatal(err)
 	}

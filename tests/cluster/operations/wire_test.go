@@ -42,7 +42,7 @@ func dial(t *testing.T, n *harness.Node) *wire {
 func session(t *testing.T, n *harness.Node) *wire {
 	t.Helper()
 	w := dial(t, n)
-	w.send(startup("user", "mallory", "database", "x"))
+	w.send(startup("user", "postgres"))
 	if state := w.answer(); state != "" {
 		t.Fatalf("SQLSTATE %s at the start", state)
 	}

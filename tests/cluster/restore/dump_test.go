@@ -57,7 +57,7 @@ func TestDumpsAreEqual(t *testing.T) {
 	source, url := fillSource(t, harness.Start(t, 1, harness.Hash, "--partitions", "4").Nodes[0]), "file://"+t.TempDir()
 	query(t, connect(t, source, "postgres"), "BACKUP TO '%s'", url)
 	database := func(n *harness.Node, name string) []string {
-		return dump(t, "pg_dump", "--dbname", strings.Replace(n.DSN(), "/test?", "/"+name+"?", 1))
+		return dump(t, "pg_dump", "--dbname", strings.Replace(n.DSN(), "/postgres?", "/"+name+"?", 1))
 	}
 	roles := func(n *harness.Node) []string { return dump(t, "pg_dumpall", "--roles-only", "--dbname", n.DSN()) }
 
@@ -102,7 +102,7 @@ func testRestoreCallsNoFunctions(t *testing.T) {
 func TestDumpOfPlacedTables(t *testing.T) {
 	node := harness.Start(t, 1).Nodes[0]
 	admin := connect(t, node, "postgres")
-	dsn := func(name string) string { return strings.Replace(node.DSN(), "/test?", "/"+name+"?", 1) }
+	dsn := func(name string) string { return strings.Replace(node.DSN(), "/postgres?", "/"+name+"?", 1) }
 	query(t, admin, "CREATE DATABASE original")
 	conn := connect(t, node, "original")
 	runScript(t, conn, "dependents.sql")
@@ -135,7 +135,7 @@ func TestDumpOfTenant(t *testing.T) {
 	query(t, conn, "BACKUP TO '%s'", url)
 	query(t, conn, "RESTORE GROUP tenant WHERE id = 7 AS acme FROM '%s'", url)
 	query(t, conn, "CREATE DATABASE imported")
-	dsn := func(name string) string { return strings.Replace(node.DSN(), "/test?", "/"+name+"?", 1) }
+	dsn := func(name string) string { return strings.Replace(node.DSN(), "/postgres?", "/"+name+"?", 1) }
 	file := filepath.Join(t.TempDir(), "acme.dump")
 	dump(t, "pg_dump", "--format", "custom", "--file", file, "--dbname", dsn("acme"))
 	dump(t, "pg_restore", "--exit-on-error", "--dbname", dsn("imported"), file)

@@ -272,15 +272,12 @@ func testUnstorableColumn(t *testing.T) {
 	}
 }
 
-// TestInitialDatabase covers the names of the initial database, which accepts any name unless one is configured.
+// TestInitialDatabase restores the initial database in place, and into clusters in which it has another name.
 func TestInitialDatabase(t *testing.T) {
-	n, url := harness.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	n, url := harness.Start(t, 1, "--database", "app").Nodes[0], "file://"+t.TempDir()
 	app := connect(t, n, "app")
 	query(t, app, "CREATE TABLE t AS SELECT 1 id")
-	query(t, app, "BACKUP TO '%s'", url)
-	const detail = `initial database is called "postgres"`
-	expectError(t, app, "RESTORE DATABASE app AS copy FROM '"+url+"'", "3D000", detail)
-	expectError(t, connect(t, n, "postgres"), "BACKUP DATABASE app TO '"+url+"'", "3D000", detail)
+	expectError(t, app, "BACKUP DATABASE other TO '"+url+"'", "3D000")
 	query(t, app, "BACKUP DATABASE app TO '%s'", url)
 	expectError(t, app, "RESTORE DATABASE app FROM '"+url+"'", "42P04")
 	query(t, app, "DROP TABLE t")

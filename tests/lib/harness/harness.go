@@ -4,6 +4,7 @@ package harness
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -133,9 +134,10 @@ func (c *Cluster) stop() {
 	}
 }
 
-// DSN returns the node's connection string. Only the node's own methods can use it to reach a node in virtual time.
+// DSN returns the superuser's connection string for the initial database. Only the node's own methods can use it to reach a
+// node in virtual time.
 func (n *Node) DSN() string {
-	return fmt.Sprintf("postgres://test@%s/test?sslmode=disable&connect_timeout=30", n.SQL)
+	return fmt.Sprintf("postgres://postgres@%s/%s?sslmode=disable&connect_timeout=30", n.SQL, cmp.Or(n.Argument("--database"), "postgres"))
 }
 
 // Start starts the node's process, which must not be running.

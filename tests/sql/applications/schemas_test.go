@@ -36,9 +36,9 @@ func TestPackagedSchemas(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			schema := readPackagedFiles(t, files)
 			t.Parallel()
-			server := "postgres://test@" + harness.Start(t, 1).Nodes[0].SQL
+			server := "postgres://postgres@" + harness.Start(t, 1).Nodes[0].SQL
 			loaded, restored := server+"/loaded", server+"/restored"
-			loadScript(t, server+"/test", "CREATE DATABASE loaded; CREATE DATABASE restored;")
+			loadScript(t, server+"/postgres", "CREATE DATABASE loaded; CREATE DATABASE restored;")
 			loadScript(t, loaded, schema)
 			dump := run(t, "", "pg_dump", loaded)
 			loadScript(t, restored, dump)

@@ -55,7 +55,7 @@ var tenantWorkloads = []struct {
 	{name: "Django", programs: []string{systemPython}, install: installDjango, tenantTable: "tracker_organization"},
 	{name: "ActiveRecord", programs: []string{"ruby"}, install: installActiveRecord, tenantTable: "accounts"},
 	{name: "UUID", install: knowledgeBaseInstaller(false), tenantTable: "workspaces"},
-	{name: "Schemas", install: installShops, byHand: "ALTER DATABASE test SET ssmr.schema_placement = 'hash'"},
+	{name: "Schemas", install: installShops, byHand: "ALTER DATABASE postgres SET ssmr.schema_placement = 'hash'"},
 	{name: "ClientKeys", install: knowledgeBaseInstaller(true), tenantTable: "workspaces", variant: true},
 	{
 		name: "ReplicatedIcons", programs: []string{minifluxProgram}, install: installMiniflux, tenantTable: "users", variant: true,

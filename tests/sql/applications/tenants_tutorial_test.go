@@ -65,7 +65,7 @@ func TestTenantTutorial(t *testing.T) {
 	step("rows inserted")
 	await("dark_serif", "SELECT theme FROM users WHERE id = 3")
 	step()
-	exported := run(t, "", "pg_dump", "--data-only", "--table", "users", strings.Replace(url, "/test?", "/ada?", 1))
+	exported := run(t, "", "pg_dump", "--data-only", "--table", "users", strings.Replace(url, "/postgres?", "/ada?", 1))
 	if !strings.Contains(exported, "user0") || strings.Contains(exported, "user1") {
 		t.Errorf("the dump must have the first user and not the second:\n%s", exported)
 	}

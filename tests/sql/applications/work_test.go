@@ -88,7 +88,7 @@ func TestWork(t *testing.T) {
 			list := measurePostgres(t, connect(t, source), statements)
 
 			harness.MustExec(t, harness.Connect(t, nodes[0]), "CREATE DATABASE "+name)
-			target := "postgres://test@" + nodes[0].SQL + "/" + name
+			target := "postgres://postgres@" + nodes[0].SQL + "/" + name
 			loadScript(t, target, run(t, "", "pg_dump", "--no-owner", source))
 			c := comparison{t: t, application: app.name, conn: connect(t, target)}
 			c.measureUnplaced(list)

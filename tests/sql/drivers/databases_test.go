@@ -111,7 +111,7 @@ func TestDatabasesAreIsolated(t *testing.T) {
 		}
 	})
 	t.Run("FORCE", func(t *testing.T) {
-		ofFirst := enter(t, at, "postgres", "used") // an unused name connects to the first database
+		ofFirst := enter(t, at, "postgres", "postgres")
 		v := first(t, "used")
 		v.expect("CREATE ROLE stranger LOGIN", "")
 		inside := enter(t, at, "stranger", "used")
@@ -196,6 +196,7 @@ func TestDatabaseCreationOnLoginIsAtomic(t *testing.T) {
 	}
 	nodes := harness.Start(t, 3).Nodes
 	v := enter(t, nodes[0].SQL, "postgres", "postgres")
+	v.expect("CREATE USER guest", "")
 	for round := range 4 {
 		if round == 3 {
 			v.expect("ALTER ROLE postgres NOLOGIN", "")
@@ -215,7 +216,7 @@ func TestDatabaseCreationOnLoginIsAtomic(t *testing.T) {
 		all.Wait()
 		v.expect("DROP DATABASE template1 WITH (FORCE)", "")
 		for _, n := range nodes { // make sure that every node has seen the drop
-			enter(t, n.SQL, "guest", "other").expect("SELECT count(*) FROM pg_database", "1")
+			enter(t, n.SQL, "guest", "postgres").expect("SELECT count(*) FROM pg_database", "1")
 		}
 	}
 }

@@ -53,7 +53,7 @@ func TestDumpOfHostileText(t *testing.T) {
 			}
 			drop := func() {
 				run("dropdb", database)
-				query(shared.user, "DROP ROLE @owner, @reader")
+				query("postgres", "DROP ROLE @owner, @reader")
 			}
 			run("createdb", database)
 			query(database, schema)

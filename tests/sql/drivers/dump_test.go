@@ -30,7 +30,7 @@ func TestDump(t *testing.T) {
 	theirs := "postgres://postgres@" + harness.StartPostgres(t, 1)
 	run("pg_restore", "--exit-on-error", "--create", "-d", theirs+"/postgres", archive)
 	run("pg_dump", "-Fc", "-f", archive, theirs+"/dumped")
-	run("pg_restore", "--exit-on-error", "--create", "-d", shared.user, archive)
+	run("pg_restore", "--exit-on-error", "--create", "-d", "postgres", archive)
 	if got := run("psql", "-XAtc", "SELECT email, sum, count FROM spent JOIN counted USING (email) ORDER BY 1", "dumped"); got != "a@x|10.50|1\nb@x|3.00|1\n" {
 		t.Errorf("the dump from PostgreSQL is\n%s", got)
 	}

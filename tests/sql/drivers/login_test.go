@@ -67,7 +67,8 @@ var logins = []login{
 	{name: "user who may not log in", url: "eve:apple@HOST/app" + verified, rejection: `28000 role "eve" is not permitted to log in`},
 	{name: "without encryption", url: "ada:lovelace@HOST/app?sslmode=disable", rejection: noRule + ", no encryption"},
 	{name: "barred", url: "ada:lovelace@HOST/barred?sslmode=disable", rejection: `28000 (access rules reject|pg_hba\.conf rejects) connection for host`},
-	{name: "alias of a barred database", url: "ada:lovelace@HOST/anything" + verified, ssmr: true, rejection: `28000 access rules reject connection .* database "postgres"`},
+	{name: "barred database", url: "ada:lovelace@HOST/postgres" + verified, rejection: `28000 (access rules reject|pg_hba\.conf rejects) connection .* database "postgres"`},
+	{name: "unknown database", url: "ada:lovelace@HOST/anything" + verified, rejection: `3D000 database "anything" does not exist`},
 	{name: "certificate", url: "ada@HOST/sealed" + shows("ada")},
 	{name: "another user's certificate", url: "ada@HOST/sealed" + shows("eve"), rejection: `28000 certificate authentication failed for user "ada"`},
 	{name: "no certificate", url: "ada@HOST/sealed" + verified, rejection: `28000 connection requires a valid client certificate`},
@@ -207,20 +208,24 @@ func TestLogins(t *testing.T) {
 	t.Run("renewed", func(t *testing.T) { try(t, loginDrivers[0], logins[:1]) })
 }
 
-// A server started with --database rejects connections to a database that does not exist.
-func TestUnknownDatabase(t *testing.T) {
-	if *postgres {
-		t.Skip("applies only to ssmr")
-	}
-	address := harness.Start(t, 1, "--database", "test").Nodes[0].SQL
-	unknown := login{rejection: `3D000 database "other" does not exist`}
-	for _, d := range loginDrivers {
-		t.Run(d.name, func(t *testing.T) {
-			got := d.try(t, []string{"postgres://ada@" + address + "/test?sslmode=disable", "postgres://ada@" + address + "/other?sslmode=disable"})
-			if got[0] != "" || !unknown.fits(got[1]) {
-				t.Errorf("%q", got)
+// TestUnknownNamesUnderTrust checks that a server with default settings rejects a role or database that does not exist, also
+// on a replication connection.
+func TestUnknownNamesUnderTrust(t *testing.T) {
+	server(t)
+	for _, l := range []login{
+		{url: "postgres@HOST/postgres?sslmode=disable"},
+		{url: "postgres@HOST/missing?sslmode=disable", rejection: `3D000 database "missing" does not exist`},
+		{url: "missing@HOST/postgres?sslmode=disable", rejection: `28000 role "missing" does not exist`},
+	} {
+		url := "postgres://" + strings.Replace(l.url, "HOST", shared.address, 1)
+		for _, d := range loginDrivers {
+			if got := d.try(t, []string{url})[0]; !l.fits(got) {
+				t.Errorf("%s, %s: got %q, want %q", d.name, url, got, l.rejection)
 			}
-		})
+		}
+		if got := loginDrivers[0].try(t, []string{url + "&replication=database"})[0]; !l.fits(got) {
+			t.Errorf("replication, %s: got %q, want %q", url, got, l.rejection)
+		}
 	}
 }
 
@@ -230,7 +235,7 @@ func TestDatabasesAreListed(t *testing.T) {
 	if *postgres {
 		t.Skip("applies only to ssmr")
 	}
-	first := "postgres://ada@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL + "/test"
+	first := "postgres://postgres@" + harness.Start(t, 1, "--database", "test").Nodes[0].SQL + "/test"
 	got, err := program(t, "CREATE DATABASE other;\n\\c other\nSELECT datname FROM pg_database ORDER BY 1", "psql", "-XqAt", "-f", "-", first)
 	if err != nil || got != "other\ntest\n" {
 		t.Errorf("%v\n%s", err, got)
@@ -300,7 +305,7 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 		show = func(name string) { harness.SecurePostgres(t, address, dir, name, accessRules...) }
 		admin = "postgres://postgres@" + address + "/postgres?sslmode=disable"
 	} else {
-		node := harness.Start(t, 1, "--tls-dir", dir, "--access", "host postgres test localhost trust; "+strings.Join(accessRules, "; ")).Nodes[0]
+		node := harness.Start(t, 1, "--tls-dir", dir, "--access", "host postgres postgres localhost trust; "+strings.Join(accessRules, "; ")).Nodes[0]
 		address, admin = node.SQL, node.DSN()
 		show = func(name string) {
 			for _, ending := range []string{".crt", ".key"} {
@@ -334,18 +339,6 @@ func secured(t *testing.T, dir string) (address string, show func(name string)) 
 	return address, show
 }
 
-// TestClientWithoutRole checks that a client whose user name matches no role can still own objects and grant itself
-// privileges on them.
-func TestClientWithoutRole(t *testing.T) {
-	conn := connect(t, pgx.QueryExecModeExec)
-	for _, sql := range []string{
-		"CREATE SCHEMA go_own AUTHORIZATION " + shared.user, "CREATE TABLE go_own.t ()", "ALTER TABLE go_own.t OWNER TO current_user",
-		"GRANT ALL ON go_own.t TO current_user", "SELECT has_table_privilege(current_user, 'go_own.t', 'select')", "DROP SCHEMA go_own CASCADE",
-	} {
-		must(t, conn, sql)
-	}
-}
-
 // TestSystemViewsHideOtherDatabases checks that the views in schema ssmr show no tables or placement groups of other
 // databases.
 func TestSystemViewsHideOtherDatabases(t *testing.T) {
@@ -373,7 +366,7 @@ func TestSystemViewsHideOtherDatabases(t *testing.T) {
 }
 
 // TestNewDatabaseIsVisibleOnAllNodes checks that a client can connect to a new database through any node immediately after
-// CREATE DATABASE. It must not end up in the first database, to which all unknown names resolve.
+// CREATE DATABASE.
 func TestNewDatabaseIsVisibleOnAllNodes(t *testing.T) {
 	if *postgres {
 		t.Skip("applies only to ssmr")

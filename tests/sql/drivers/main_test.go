@@ -27,7 +27,6 @@ var shared struct {
 	reporter *processLifetimeReporter
 	node     *harness.Node
 	address  string
-	user     string
 }
 
 // processLifetimeReporter is a harness.Reporter that keeps its servers running until the process exits, instead of stopping them
@@ -74,11 +73,11 @@ func server(t *testing.T) {
 		}
 		shared.reporter = &processLifetimeReporter{TB: t, dir: dir}
 		if *postgres {
-			shared.address, shared.user = harness.StartPostgres(shared.reporter, 1), "postgres"
+			shared.address = harness.StartPostgres(shared.reporter, 1)
 			return
 		}
 		shared.node = harness.Start(shared.reporter, 1).Nodes[0]
-		shared.address, shared.user = shared.node.SQL, "test"
+		shared.address = shared.node.SQL
 	})
 	if shared.address == "" {
 		t.Fatal("the server did not start")
@@ -89,7 +88,7 @@ func server(t *testing.T) {
 func dsn(t *testing.T) string {
 	t.Helper()
 	server(t)
-	return fmt.Sprintf("postgres://%s@%s/%[1]s?sslmode=disable&timezone=UTC", shared.user, shared.address)
+	return fmt.Sprintf("postgres://postgres@%s/postgres?sslmode=disable&timezone=UTC", shared.address)
 }
 
 // environment returns the process environment plus the variables that point libpq and node-postgres at the shared
@@ -101,7 +100,7 @@ func environment(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(os.Environ(), "PGHOST="+host, "PGPORT="+port, "PGUSER="+shared.user, "PGDATABASE="+shared.user,
+	return append(os.Environ(), "PGHOST="+host, "PGPORT="+port, "PGUSER=postgres", "PGDATABASE=postgres",
 		"PGSSLMODE=disable", "PGTZ=UTC")
 }
 

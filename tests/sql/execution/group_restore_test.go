@@ -338,13 +338,6 @@ func testCopyGroup(t *testing.T) {
 		}
 	}
 
-	// The initial database has any name that its clients use.
-	app := f.in("app")
-	aliased := strings.Fields(app.exec("BACKUP DATABASE app TO " + f.url))[0]
-	if got := app.exec(f.restoreSQL(2)); !strings.HasPrefix(got, aliased) {
-		t.Errorf("got %q under an alias, want backup %s", got, aliased)
-	}
-
 	// A tenant can return from a backup of another database, whose tables have other OIDs.
 	f.exec("CREATE DATABASE other")
 	other := f.in("other")

@@ -16,7 +16,6 @@ import (
 // withNotices opens another session, which appends the messages of its notices to list.
 func (s session) withNotices(list *[]string) session {
 	return s.connect(func(cfg *pgx.ConnConfig) {
-		cfg.Database = "postgres"
 		cfg.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { *list = append(*list, n.Message) }
 	})
 }

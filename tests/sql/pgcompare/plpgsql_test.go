@@ -18,7 +18,7 @@ import (
 func TestPLpgSQL(t *testing.T) {
 	t.Parallel()
 	onConfigurations(t, nightly, func(t *testing.T, s *servers) {
-		ours, theirs := "postgres://test@"+s.node.SQL, "postgres://postgres@"+s.postgres
+		ours, theirs := "postgres://postgres@"+s.node.SQL, "postgres://postgres@"+s.postgres
 		s.eachScript(t, scripts(t, "testdata/plpgsql/*.sql"), nil, func(t *testing.T, file string) {
 			compareTranscripts(t, dialNewDatabase(t, ours, scriptName(file)), dialNewDatabase(t, theirs, scriptName(file)), file)
 		})

@@ -27,7 +27,7 @@ import (
 // The server must not panic, and must respond only with complete messages and no internal errors. It must release
 // all of the session's memory when the client disconnects.
 func FuzzConnection(f *testing.F) {
-	start := encode(f, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "me"}})
+	start := encode(f, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "postgres"}})
 	for _, exchange := range exchanges(f) {
 		f.Add(append(start, exchange...))
 	}

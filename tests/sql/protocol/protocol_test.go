@@ -82,7 +82,7 @@ func rest(p *pgproto3.Frontend) string {
 
 func target(t *testing.T) (address, user, database string) {
 	if !*postgres {
-		return harness.Start(t, 1).Nodes[0].SQL, "test", "test"
+		return harness.Start(t, 1).Nodes[0].SQL, "postgres", "postgres"
 	}
 	return harness.StartPostgres(t, 1), "postgres", "postgres"
 }

@@ -36,7 +36,7 @@ func TestRandomMessages(t *testing.T) {
 func sameAnswers(t *testing.T, seed uint64, ours, theirs string) bool {
 	t.Helper()
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0))}
-	a, b := connect(t, ours, "test", "test"), connect(t, theirs, "postgres", "postgres")
+	a, b := connect(t, ours, "postgres", "postgres"), connect(t, theirs, "postgres", "postgres")
 	defer closing(a)
 	defer closing(b)
 	setup := []string{"Query DROP TABLE IF EXISTS r", "Query CREATE TABLE r (id int PRIMARY KEY, n int)",

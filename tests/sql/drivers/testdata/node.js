@@ -135,7 +135,7 @@ async function main() {
   await others.end();
   await migrated(client);
   await notified(client);
-  if (process.env.PGUSER !== 'postgres') await refused(client);
+  if ((await client.query('SELECT version()')).rows[0].version.includes('ssmr')) await refused(client);
   await client.query('DROP TABLE node_t');
   await client.end();
 
