@@ -32,7 +32,7 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 	if groupsName(t) != groups {
 		return nil, b.checkShared(t, groups)
 	}
-	key, err := expr.NewFunction("current_setting", expr.NewConst(datum.NewText(plan.TenantSetting), datum.Text))
+	key, err := tenantKeyText()
 	switch {
 	case err != nil:
 		return nil, err
@@ -49,6 +49,15 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 	return expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
 }
 
+// tenantKeyText returns the expression for the session's key. An empty key becomes NULL, so that it matches no tenant.
+func tenantKeyText() (expr.Expr, error) {
+	key, err := expr.NewFunction("current_setting", expr.NewConst(datum.NewText(plan.TenantSetting), datum.Text))
+	if err != nil {
+		return nil, err
+	}
+	return expr.NewNullIf(key, expr.NewConst(datum.NewText(""), datum.Text))
+}
+
 // castTenantKey converts the text of a tenant's key to the type of the placement group column of t.
 func castTenantKey(text expr.Expr, t *catalog.Table) (expr.Expr, error) {
 	return expr.NewCast(text, t.Columns[t.PrimaryKey[0]].Type.WithMod(-1)) // a modifier would truncate the key
@@ -59,7 +68,7 @@ func castTenantKey(text expr.Expr, t *catalog.Table) (expr.Expr, error) {
 func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, format *datum.Format) object.ID {
 	b := rowSecurityBinder{config: &Config{Catalog: snap, Tenant: scope}}
 	groups, err := b.tenantGroups()
-	if err != nil {
+	if err != nil || key == "" {
 		return ""
 	}
 	for _, id := range slices.Sorted(maps.Keys(snap.Groups)) {

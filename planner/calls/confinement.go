@@ -132,7 +132,7 @@ func confineBuiltin[T any](cs *Stack, fn func() (T, error)) (result T, err error
 // can call them without a routine in between.
 func (cs *Stack) ConfineFunctions(plain sqlfn.Session) sqlfn.Session {
 	f := plain
-	f.SetSetting = func(name, value string, local bool) (string, error) {
+	f.SetSetting = func(name string, value datum.Datum, local bool) (string, error) {
 		return confineBuiltin(cs, func() (string, error) { return plain.SetSetting(name, value, local) })
 	}
 	f.Sequence = func(function, name string) (int64, error) {

@@ -18,7 +18,7 @@ const (
 // TenantScope holds the settings that decide which tables a plan confines to the session's tenant. The plan reads the tenant's key
 // when it is executed, so all tenants share it.
 type TenantScope struct {
-	Confined bool   // TenantSetting is not empty
+	Confined bool   // TenantSetting is set, even if it is empty
 	Groups   string // the value of TenantGroupsSetting
 }
 
@@ -26,7 +26,7 @@ type TenantScope struct {
 // new placement group of a following table's row, which only the executor knows.
 type Tenant struct {
 	Groups string    // the name of the placement groups
-	Key    expr.Expr // computes the value of their only column
+	Key    expr.Expr // computes the value of their only column, or NULL if the key is empty
 }
 
 // SubtableTenants has, for each subtable that a write confines, the condition that a row belongs to the session's tenant. A
@@ -41,13 +41,17 @@ func (s SubtableTenants) checks(t *catalog.Table, existing bool) []command.RowCh
 	return []command.RowCheck{{Policy: TenantSetting, Existing: existing, Cond: s[t.OID]}}
 }
 
-// TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. p
-// may be nil.
+// TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. It
+// fails if the key is empty, because no row may be written then. p may be nil.
 func (p *Plan) TenantKey(t *catalog.Table, env *expr.Env) (datum.Datum, error) {
 	if p == nil || p.Tenant == nil || p.Tenant.Groups != t.Placement.Group.Name {
 		return datum.Null, nil
 	}
-	return p.Tenant.Key.Eval(env)
+	key, err := p.Tenant.Key.Eval(env)
+	if err == nil && key.IsNull() {
+		return key, errOtherTenant(t).WithDetail("The key in %s is empty.", TenantSetting)
+	}
+	return key, err
 }
 
 // CheckTenant fails if a row of t may not join a placement group. tenant is a result of Plan.TenantKey. group is nil if the row has no
@@ -56,6 +60,9 @@ func CheckTenant(t *catalog.Table, tenant datum.Datum, group []datum.Datum) erro
 	if tenant.IsNull() || group == nil || !group[0].IsNull() && datum.Equal(group[0], tenant) {
 		return nil
 	}
-	return pgerror.New(pgerror.InsufficientPrivilege, "new row violates row-level security policy %q for table %q", TenantSetting, t.Name).
-		WithDetail("The row that foreign key %q references does not belong to the current tenant.", t.FollowOptionValue())
+	return errOtherTenant(t).WithDetail("The row that foreign key %q references does not belong to the current tenant.", t.FollowOptionValue())
+}
+
+func errOtherTenant(t *catalog.Table) *pgerror.Error {
+	return pgerror.New(pgerror.InsufficientPrivilege, "new row violates row-level security policy %q for table %q", TenantSetting, t.Name)
 }

@@ -7,10 +7,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/settings"
 	"github.com/ssmr/ssmr/planner/txnblock"
 )
@@ -178,12 +180,16 @@ func (ss *Settings) assign(known *settings.Setting, key, value string, local boo
 	ss.change(known, key, func() { ss.Values.Set(key, value, local) })
 }
 
-// unassign removes the values that SET and SET LOCAL have given a parameter.
-func (ss *Settings) unassign(known *settings.Setting, key string) {
+// unassign removes the values that SET and SET LOCAL have given a parameter, or hides them until the transaction ends.
+func (ss *Settings) unassign(known *settings.Setting, key string, local bool) {
+	reset := ss.Values.Reset
+	if local {
+		reset = ss.Values.ResetLocal
+	}
 	ss.version++
 	ss.saveForUndo(key)
 	ss.Frame.Effects.setConfig(key, ss.Values.Save(key))
-	ss.change(known, key, func() { ss.Values.Reset(key) })
+	ss.change(known, key, func() { reset(key) })
 }
 
 // Limits on the parameters that a session can set.
@@ -227,14 +233,8 @@ func (ss *Settings) ParseStored(st *ast.Set) (name, value string, err error) {
 func (ss *Settings) Reset(name string, local bool) error {
 	known, key := settings.Find(name)
 	if known == nil {
-		if _, ok := ss.Value(key); !ok && !settings.IsCustom(name) {
-			return settings.ErrUnknown(name)
-		}
-		if _, ok := ss.Value(key); ok { // PostgreSQL keeps a custom parameter, with an empty value
-			initial, _ := ss.Values.Initial(key)
-			ss.assign(nil, key, initial, local)
-		}
-		return nil
+		initial, _ := ss.Values.Initial(key) // PostgreSQL keeps or creates a custom parameter, with an empty value
+		return ss.set(name, initial, local)
 	}
 	if err := known.CheckChangeable(); err != nil {
 		return err
@@ -248,17 +248,8 @@ func (ss *Settings) Reset(name string, local bool) error {
 	if known.TransactionMode {
 		return nil
 	}
-	if local {
-		value, ok := ss.Values.Initial(key)
-		if !ok {
-			value = known.Boot
-		}
-		ss.assign(known, key, value, true)
-		ss.resetRoleOnAuthChange(key, true)
-		return nil
-	}
-	ss.unassign(known, key)
-	ss.resetRoleOnAuthChange(key, false)
+	ss.unassign(known, key, local)
+	ss.resetRoleOnAuthChange(key, local)
 	return nil
 }
 
@@ -266,7 +257,7 @@ func (ss *Settings) Reset(name string, local bool) error {
 func (ss *Settings) ResetAll() {
 	for _, key := range ss.Values.Keys() {
 		if known := settings.ByKey(key); known == nil || !known.Identity {
-			ss.unassign(known, key)
+			ss.unassign(known, key, false)
 		}
 	}
 }
@@ -449,15 +440,24 @@ func (ss *Settings) CurrentSetting(name string) (string, bool) {
 	return ss.Displayed(key)
 }
 
-// SetConfig implements set_config.
-func (ss *Settings) SetConfig(name, value string, local bool) (string, error) {
+// SetConfig implements set_config. As in PostgreSQL, a NULL value resets the parameter. The exception is the tenant,
+// because a missing key must not lift the confinement.
+func (ss *Settings) SetConfig(name string, value datum.Datum, local bool) (_ string, err error) {
 	_, key := settings.Find(name)
 	if ss.Tx.Txn != nil {
 		if err := ss.Tx.Replay.GuardSideEffect(); err != nil { // a replay would run earlier statements with the new value
 			return "", err
 		}
 	}
-	if err := ss.set(name, value, local); err != nil {
+	switch {
+	case !value.IsNull():
+		err = ss.set(name, value.Text(), local)
+	case key == plan.TenantSetting:
+		err = ss.set(name, "", local)
+	default:
+		err = ss.Reset(name, local)
+	}
+	if err != nil {
 		return "", err
 	}
 	v, _ := ss.Displayed(key)

@@ -81,7 +81,7 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	}
 	n.Plan.Rules = ss.rules()
 	x.Rules = n.Plan.Rules
-	if get(plan.TenantSetting) != "" {
+	if _, set := ss.Values.Explicit(plan.TenantSetting); set {
 		n.Plan.Tenant = plan.TenantScope{Confined: true, Groups: get(plan.TenantGroupsSetting)}
 	}
 	x.Format, x.FormatText = f, n.Plan.Format

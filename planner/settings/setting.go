@@ -152,7 +152,7 @@ var byKey = index([]Setting{
 	{Name: "ssmr.read_consistency", kind: enumSetting, Boot: "strong", options: []string{"strong", "stale"}, Description: "Whether reads are linearizable or may be answered by any replica."},
 	{Name: catalog.SchemaPlacementSetting, Description: "Makes each new schema one placement group, with this placement policy or list of options."},
 	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", Description: "Includes placement in the options of tables; turn it off for a dump that will be restored into PostgreSQL."},
-	{Name: "ssmr.tenant", Description: "Confines statements to the rows of the tenant with this key; an empty value means all tenants."},
+	{Name: "ssmr.tenant", Description: "Confines statements to the rows of the tenant with this key; an empty key matches no tenant."},
 	{Name: "ssmr.tenant_group", Description: "Names the placement groups that are the tenants, if the database has several kinds."},
 	{Name: "standard_conforming_strings", kind: boolSetting, Report: true, Boot: "on", onlyValue: "on", Description: "A backslash is an ordinary character, except in E'' literals; always on."},
 	{Name: "statement_timeout", kind: intSetting, Boot: "0", unit: "ms", max: maxInt, Description: "Cancels a statement that runs for this long; 0 means no limit."},

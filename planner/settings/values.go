@@ -17,6 +17,9 @@ type Values struct {
 	trimmedTo               int64              // size of memory after the last Trim; -1 if a parameter has changed since
 }
 
+// locallyReset is the local value that ResetLocal stores. No text contains a zero byte.
+const locallyReset = "\x00"
+
 // NewValues returns an empty set of values that charges its memory to account.
 func NewValues(account *memory.Account) Values {
 	return Values{
@@ -27,7 +30,9 @@ func NewValues(account *memory.Account) Values {
 
 // Explicit returns a parameter's value if something has overridden the built-in default.
 func (v *Values) Explicit(key string) (string, bool) {
-	if value, ok := v.local[key]; ok {
+	if value, ok := v.local[key]; value == locallyReset {
+		return v.Initial(key)
+	} else if ok {
 		return value, true
 	}
 	if value, ok := v.session[key]; ok {
@@ -71,6 +76,9 @@ func (v *Values) Reset(key string) {
 	delete(v.local, key)
 }
 
+// ResetLocal hides the values that Set has stored for a parameter, until DropLocal.
+func (v *Values) ResetLocal(key string) { v.Set(key, locallyReset, true) }
+
 // DropLocal removes a parameter's SET LOCAL value.
 func (v *Values) DropLocal(key string) {
 	delete(v.local, key)
@@ -93,7 +101,10 @@ func (v *Values) Keys() []string {
 func (v *Values) ExplicitKeys() []string {
 	keys := slices.AppendSeq(v.Keys(), maps.Keys(v.initial))
 	slices.Sort(keys)
-	return slices.Compact(keys)
+	return slices.DeleteFunc(slices.Compact(keys), func(key string) bool {
+		_, ok := v.Explicit(key)
+		return !ok
+	})
 }
 
 // LocalKeys returns the sorted names of the parameters that have a SET LOCAL value.

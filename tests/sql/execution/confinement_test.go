@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
@@ -42,6 +44,7 @@ func TestSessionIsConfinedToTenant(t *testing.T) {
 			testcluster.Run(t, func(t *testing.T) {
 				s := startTracker(t, c.nodes)
 				s.exec("SET " + c.setting)
+				testMissingTenantKey(s, c.setting)
 				testConfinedReads(s)
 				testConfinedWrites(s)
 			})
@@ -81,6 +84,56 @@ func testConfinedReads(s session) {
 	s.exec("SET ssmr.tenant = 'acme'")
 	s.want("SELECT count(*) FROM comment", "22P02")
 	s.want("RESET ssmr.tenant; EXECUTE labels", "20")
+}
+
+// testMissingTenantKey tries each way to set an empty key, and each way to lift it.
+func testMissingTenantKey(s session, setting string) {
+	const count = "SELECT count(*) FROM comment"
+	s.exec(`CREATE USER web; GRANT SELECT ON comment TO web; ALTER ROLE web SET ssmr.tenant = '';
+		CREATE FUNCTION keyless() RETURNS bigint LANGUAGE sql SET ssmr.tenant = '' AS '` + count + `'`)
+	c := s.another()
+	c.exec("SET " + setting + "; PREPARE comments AS " + count)
+	for _, set := range []string{"SET ssmr.tenant = ''", "SELECT set_config('ssmr.tenant', '', false)", "SELECT set_config('SSMR.TENANT', NULL, false)"} {
+		c.want("EXECUTE comments", "60")
+		c.exec(set)
+		for _, query := range []string{count, "EXECUTE comments", "SELECT count(*) FROM tenant WHERE id = 7", "SELECT count(*) FROM task JOIN comment USING (id)"} {
+			c.want(query, "0")
+		}
+		c.want("SELECT count(*) FROM country", "2")
+		c.want("DELETE FROM comment RETURNING id", "")
+		for _, write := range []string{"INSERT INTO tenant VALUES (99)", "INSERT INTO comment VALUES (1, 70)", "INSERT INTO comment VALUES (1, NULL)", "TRUNCATE comment"} {
+			c.want(write, "42501")
+		}
+		c.want("BEGIN; SET LOCAL ssmr.tenant TO DEFAULT; "+count, "60")
+		c.want("COMMIT; "+count, "0")
+		c.exec("RESET ssmr.tenant")
+	}
+	c.want("BEGIN; SELECT set_config('ssmr.tenant', NULL, true); "+count, "0")
+	c.want("COMMIT; "+count, "60")
+	c.want("SELECT keyless(), ("+count+")", "0 60")
+	for _, lift := range []string{"RESET ALL", "DISCARD ALL", "SET ssmr.tenant TO DEFAULT"} {
+		c.exec("SET ssmr.tenant = ''")
+		c.exec(lift)
+		c.want(count, "60")
+	}
+
+	withOption := s.connect(func(cfg *pgx.ConnConfig) { cfg.RuntimeParams["options"] = "-c ssmr.tenant=" })
+	for _, pooled := range []session{s.as("web"), withOption} {
+		pooled.want(count, "0")
+		pooled.want("PREPARE comments AS "+count+"; SET LOCAL ssmr.tenant = '7'; EXECUTE comments", "3")
+		pooled.want("EXECUTE comments", "0")
+		pooled.exec("DISCARD ALL")
+		pooled.want(count, "0")
+	}
+}
+
+// A NULL key becomes empty, and must not select a tenant whose key is the empty string.
+func TestEmptyKeyIsNoTenant(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec("CREATE TABLE firm (id text PRIMARY KEY) WITH ('placement.group' = 'id'); INSERT INTO firm VALUES (''), ('a')")
+		s.want("SELECT set_config('ssmr.tenant', NULL, false); SELECT count(*) FROM firm", "0")
+	})
 }
 
 func testConfinedWrites(s session) {

@@ -271,6 +271,6 @@ func setLimit(_ *sqlfn.Env, s *sqlfn.Session, a []datum.Datum) (datum.Datum, err
 		return datum.Null, pgerror.NotSupported("set_limit in this context")
 	}
 	test, _ := SimilarityTestOf("similarity_op")
-	_, err := s.SetSetting(test.Setting, strconv.FormatFloat(a[0].Float(), 'g', -1, 32), false)
+	_, err := s.SetSetting(test.Setting, datum.NewText(strconv.FormatFloat(a[0].Float(), 'g', -1, 32)), false)
 	return a[0], err
 }

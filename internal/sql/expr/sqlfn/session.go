@@ -25,7 +25,7 @@ type Session struct {
 	// SettingsVersion returns a number that changes whenever a statement or set_config changes a parameter. It may be nil.
 	SettingsVersion func() uint64
 	// SetSetting implements set_config. If it is nil, the call is rejected.
-	SetSetting func(name, value string, local bool) (string, error)
+	SetSetting func(name string, value datum.Datum, local bool) (string, error)
 	// Sequence implements nextval, currval and lastval. name is empty for lastval. If Sequence is nil, the calls
 	// are rejected.
 	Sequence func(function, name string) (int64, error)

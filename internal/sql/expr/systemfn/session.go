@@ -78,7 +78,7 @@ func setConfig(_ *sqlfn.Env, s *sqlfn.Session, a []datum.Datum) (datum.Datum, er
 	if s.SetSetting == nil {
 		return datum.Datum{}, pgerror.NotSupported("set_config here")
 	}
-	v, err := s.SetSetting(a[0].Text(), a[1].Text(), !a[2].IsNull() && a[2].Bool())
+	v, err := s.SetSetting(a[0].Text(), a[1], !a[2].IsNull() && a[2].Bool())
 	if err != nil {
 		return datum.Datum{}, err
 	}
