@@ -206,8 +206,7 @@ func (s *Session) discard(ctx context.Context, what ast.DiscardTarget) (string, 
 // setConstraints executes SET CONSTRAINTS.
 func (r *statementRun) setConstraints(ctx context.Context, st *ast.SetConstraints) error {
 	s := r.s
-	alone := s.tx.OutsideBlock()
-	if alone {
+	if s.tx.OutsideBlock() { // as in PostgreSQL, it still applies to the statements before the next Sync
 		s.conn.Notice("WARNING", pgerror.NoActiveSQLTransaction, "SET CONSTRAINTS can only be used in transaction blocks")
 	}
 	var keys []object.OID
@@ -222,9 +221,6 @@ func (r *statementRun) setConstraints(ctx context.Context, st *ast.SetConstraint
 			}
 			keys = append(keys, k.OID)
 		}
-	}
-	if alone {
-		return nil
 	}
 	return r.trackEffects(func() error { return s.tx.Ensure().SetConstraints(ctx, keys, st.Deferred) })
 }
