@@ -71,6 +71,9 @@ func TestErrorsNameSettingAndValidValues(t *testing.T) {
 		{yaml: "storage: {cache: 12}\n", want: []string{`"storage.cache"`, "12", "size"}},
 		{yaml: "node: 7\n", want: []string{`"node"`, "name"}},
 		{yaml: "listen: here\n", want: []string{`"listen"`, "host:port"}},
+		{yaml: "node: n1\n---\naccess: [host all all all reject]\n", want: []string{"ssmr.yaml", "line 2", "second YAML document"}},
+		{yaml: "---\n---\nnode: n1\n", want: []string{"line 2", "second YAML document"}},
+		{yaml: "node: n1\n...\npartitions: 2\n", want: []string{"ssmr.yaml", "document"}},
 		{yaml: "a: [\n", want: []string{"ssmr.yaml"}},
 		{env: []string{"SSMR_PARTITION=4"}, want: []string{"SSMR_PARTITION;", "SSMR_PARTITIONS"}},
 		{env: []string{"SSMR_DATADIR=/data"}, want: []string{"SSMR_DATADIR;", "SSMR_DATA_DIR"}},
@@ -249,5 +252,13 @@ func TestRepeatedAccessFlagIsRejected(t *testing.T) {
 	_, err := Load([]string{"--access", "host all eve all reject", "--access", "host all all all scram-sha-256"}, nil)
 	if err == nil || !strings.Contains(err.Error(), "repeated") {
 		t.Errorf("got %v, want an error about the repetition", err)
+	}
+}
+
+func TestSpellingsOfOneDocument(t *testing.T) {
+	for _, yaml := range []string{"---\nnode: x\n", "node: x\n---\n# nothing\n", "node: x\n...\n", "\ufeffnode: x\r\n", "\xff\xfen\x00o\x00d\x00e\x00:\x00 \x00x\x00"} {
+		if c, err := load(t, yaml, nil); err != nil || c.Node != "x" {
+			t.Errorf("%q: got %+v and %v, want node x", yaml, c, err)
+		}
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ssmr/ssmr/internal/lib/spelling"
+	"github.com/ssmr/ssmr/internal/lib/textfile"
 )
 
 // Load parses command-line arguments, without the program name, and then calls FromFlags.
@@ -79,9 +79,12 @@ func readFile(v *viper.Viper, file string) (map[string]*yaml.Node, error) {
 	if file == "" {
 		return nil, nil
 	}
-	text, err := os.ReadFile(file)
+	text, err := textfile.Read(file)
 	if err != nil {
 		return nil, fmt.Errorf("could not read configuration file: %w", err)
+	}
+	if err := checkOneDocument(text); err != nil {
+		return nil, fmt.Errorf("configuration file %s: %w", file, err)
 	}
 	v.SetConfigType("yaml")
 	if err := v.ReadConfig(bytes.NewReader(text)); err != nil {
@@ -98,6 +101,22 @@ func readFile(v *viper.Viper, file string) (map[string]*yaml.Node, error) {
 		return nil, fmt.Errorf("configuration file %s: %w", file, err)
 	}
 	return maps, nil
+}
+
+// checkOneDocument fails if YAML text has content after its first document, which is the only one that viper reads.
+func checkOneDocument(text []byte) error {
+	decoder := yaml.NewDecoder(bytes.NewReader(text))
+	for first := true; ; first = false {
+		var document yaml.Node
+		switch err := decoder.Decode(&document); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return err
+		case !first && document.Content[0].ShortTag() != "!!null":
+			return fmt.Errorf(`line %d: a second YAML document begins; remove the "---" and merge the settings`, document.Line)
+		}
+	}
 }
 
 // parseSettings converts raw values into a validated Config. If a setting is present in both the maps argument and

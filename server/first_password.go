@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/textfile"
 	"github.com/ssmr/ssmr/internal/security/auth"
 	"github.com/ssmr/ssmr/server/datadir"
 )
@@ -22,7 +22,7 @@ const passwordRetryInterval = 5 * time.Second
 
 // readPassword returns the first line of a password file.
 func readPassword(path string) (string, error) {
-	text, err := os.ReadFile(path)
+	text, err := textfile.Read(path)
 	if err != nil {
 		return "", fmt.Errorf("could not read the first password (setting \"password-file\"): %w", err)
 	}

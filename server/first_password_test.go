@@ -67,7 +67,7 @@ func TestFirstPassword(t *testing.T) {
 			}
 		}
 
-		writePassword(t, file, "first\r\n")
+		writePassword(t, file, "\ufefffirst\r\n")
 		for _, n := range c.Nodes {
 			n.Start()
 		}

@@ -24,13 +24,8 @@ const (
 	CAKey         = "ca.key"
 )
 
-const (
-	blockCertificate = "CERTIFICATE"
-	blockKey         = "PRIVATE KEY"
-
-	// clockSkewAllowance is how far a certificate's validity is backdated, to allow for clocks that differ.
-	clockSkewAllowance = time.Hour
-)
+// clockSkewAllowance is how far a certificate's validity is backdated, to allow for clocks that differ.
+const clockSkewAllowance = time.Hour
 
 // Authority is a certificate authority that issues node and client certificates.
 type Authority struct {
@@ -59,28 +54,15 @@ func CreateAuthority(dir string, until time.Time) (*Authority, error) {
 
 // OpenAuthority opens the certificate authority that is stored in dir.
 func OpenAuthority(dir string) (*Authority, error) {
-	certificates, err := readCertificates(filepath.Join(dir, CACertificate))
+	pair, err := readKeyPair(filepath.Join(dir, CACertificate), filepath.Join(dir, CAKey))
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(filepath.Join(dir, CAKey))
-	if err != nil {
-		return nil, err
+	key, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
+	if !ok {
+		return nil, fmt.Errorf("%s is not an ECDSA key", filepath.Join(dir, CAKey))
 	}
-	block, _ := pem.Decode(text)
-	if block == nil {
-		return nil, fmt.Errorf("%s holds no key", filepath.Join(dir, CAKey))
-	}
-	key, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, CAKey), err)
-	}
-	a := &Authority{dir: dir, cert: certificates[0]}
-	var ok bool
-	if a.key, ok = key.(*ecdsa.PrivateKey); !ok || !a.key.PublicKey.Equal(a.cert.PublicKey) {
-		return nil, fmt.Errorf("%s is not the key of %s", CAKey, CACertificate)
-	}
-	return a, nil
+	return &Authority{dir: dir, cert: pair.Leaf, key: key}, nil
 }
 
 // IssueNode issues a node certificate. hosts lists the DNS names and IP addresses by which clients reach the node.
@@ -152,31 +134,4 @@ func writeNew(path, kind string, content []byte, mode fs.FileMode) error {
 		return err
 	}
 	return errors.Join(pem.Encode(f, &pem.Block{Type: kind, Bytes: content}), f.Close())
-}
-
-// readCertificates reads all certificates from a PEM file. It fails if there are none.
-func readCertificates(path string) ([]*x509.Certificate, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	var list []*x509.Certificate
-	for {
-		var block *pem.Block
-		if block, text = pem.Decode(text); block == nil {
-			break
-		}
-		if block.Type != blockCertificate {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, fmt.Errorf("%s: %w", path, err)
-		}
-		list = append(list, c)
-	}
-	if len(list) == 0 {
-		return nil, fmt.Errorf("%s holds no certificate", path)
-	}
-	return list, nil
 }

@@ -95,13 +95,13 @@ func (k *Reloader) read() (*certBundle, error) {
 	if l.fingerprint, err = k.files.fingerprint(); err != nil {
 		return nil, err
 	}
-	if l.own, err = tls.LoadX509KeyPair(k.files.Certificate, k.files.Key); err != nil {
-		return nil, fmt.Errorf("certificate %s with key %s: %w", k.files.Certificate, k.files.Key, err)
+	if l.own, err = readKeyPair(k.files.Certificate, k.files.Key); err != nil {
+		return nil, err
 	}
 	if k.files.CA == "" {
 		return l, nil
 	}
-	roots, err := readCertificates(k.files.CA)
+	roots, err := ReadCertificates(k.files.CA)
 	if err != nil {
 		return nil, err
 	}
