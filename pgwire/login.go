@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/binary"
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/jackc/pgproto3/v2"
 
@@ -56,7 +56,7 @@ func (c *conn) login(ctx context.Context, start *session.Startup) error {
 	if rule.Method != auth.Password {
 		return nil
 	}
-	return c.authenticateSCRAM(ctx, start.User, secured)
+	return c.authenticateSCRAM(ctx, start.User)
 }
 
 func hostOf(a net.Addr) string {
@@ -68,28 +68,22 @@ func hostOf(a net.Addr) string {
 }
 
 // authenticateSCRAM verifies the user's password with a SCRAM exchange.
-func (c *conn) authenticateSCRAM(ctx context.Context, user string, secured *tls.Conn) error {
+func (c *conn) authenticateSCRAM(ctx context.Context, user string) error {
 	secret, err := c.srv.cfg.Access.Secret(ctx, user)
 	if err != nil {
 		return err
 	}
-	var own *x509.Certificate
-	mechanisms := []string{auth.Mechanism}
-	if secured != nil {
-		own = c.certificate
-		mechanisms = []string{auth.MechanismPlus, auth.Mechanism}
-	}
-	exchange, err := auth.NewExchange(user, secret, c.srv.cfg.Access.ClusterSecret(), own)
+	exchange, err := auth.NewExchange(user, secret, c.srv.cfg.Access.ClusterSecret(), c.certificate)
 	if err != nil {
 		return err
 	}
-	c.w.send(&pgproto3.AuthenticationSASL{AuthMechanisms: mechanisms})
+	c.w.send(&pgproto3.AuthenticationSASL{AuthMechanisms: exchange.Mechanisms()})
 	body, err := c.readSASLResponse()
 	if err != nil {
 		return err
 	}
 	mechanism, rest, found := bytes.Cut(body, []byte{0})
-	if !found || len(rest) < 4 || string(mechanism) != auth.Mechanism && (own == nil || string(mechanism) != auth.MechanismPlus) {
+	if !found || len(rest) < 4 || !slices.Contains(exchange.Mechanisms(), string(mechanism)) {
 		return pgerror.New(pgerror.ProtocolViolation, "client selected an invalid SASL authentication mechanism")
 	}
 	if int32(binary.BigEndian.Uint32(rest)) == -1 { // no initial response: the client sends it separately

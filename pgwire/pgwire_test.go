@@ -137,7 +137,7 @@ func TestStartup(t *testing.T) {
 		want string // prefix of the response
 	}{
 		{"encryption is declined, then plain", [][]byte{packet(codeTLS, ""), packet(codeGSS, ""), packet(3<<16, me)}, "NNR\x00\x00\x00\x08\x00\x00\x00\x00"},
-		{"newer minor version", [][]byte{packet(3<<16|2, "user\x00me\x00_pq_.x\x001\x00\x00")}, "v\x00\x00\x00\x13\x00\x00\x00\x00\x00\x00\x00\x01_pq_.x\x00R"},
+		{"newer minor version", [][]byte{packet(3<<16|2, "user\x00me\x00_pq_.x\x001\x00\x00")}, "v\x00\x00\x00\x13\x00\x03\x00\x00\x00\x00\x00\x01_pq_.x\x00R"},
 		{"older protocol", [][]byte{packet(2<<16, me)}, "E"},
 		{"no user", [][]byte{packet(3<<16, "database\x00x\x00\x00")}, "E"},
 		{"no end", [][]byte{packet(3<<16, "user\x00me")}, "E"},

@@ -226,7 +226,7 @@ func truncateName(name string) string {
 // negotiate queues NegotiateProtocolVersion, which pgproto3 does not implement.
 func (c *conn) negotiate(unknown []string) {
 	c.w.sendRaw('v', func(b []byte) []byte {
-		b = binary.BigEndian.AppendUint32(b, 0) // newest supported minor version
+		b = binary.BigEndian.AppendUint32(b, pgproto3.ProtocolVersionNumber) // clients expect the major version too
 		b = binary.BigEndian.AppendUint32(b, uint32(len(unknown)))
 		for _, name := range unknown {
 			b = append(append(b, name...), 0)

@@ -99,6 +99,7 @@ func parseSecret(s string) (kept scram.StoredCredentials, err error) {
 type Exchange struct {
 	conversation *scram.ServerConversation
 	mock         bool
+	mechanisms   []string
 }
 
 // NewExchange starts a SCRAM exchange for a user.
@@ -107,7 +108,8 @@ type Exchange struct {
 // and fails at the end, so that the client cannot tell this case from a wrong password. The mock salt is derived
 // from the cluster argument, a secret value that all nodes share.
 //
-// certificate is the server's certificate, for channel binding. If it is nil, channel binding is not offered.
+// certificate is the server's certificate, for channel binding. Channel binding is not offered if it is nil, or if
+// its signature has no hash function that RFC 5929 could use, as with Ed25519.
 func NewExchange(user, secret string, cluster []byte, certificate *x509.Certificate) (*Exchange, error) {
 	kept, err := parseSecret(secret)
 	x := &Exchange{mock: err != nil}
@@ -121,17 +123,18 @@ func NewExchange(user, secret string, cluster []byte, certificate *x509.Certific
 	if err != nil {
 		return nil, err
 	}
+	x.conversation, x.mechanisms = server.NewConversation(), []string{Mechanism}
 	if certificate == nil {
-		x.conversation = server.NewConversation()
 		return x, nil
 	}
-	binding, err := scram.NewTLSServerEndpointBinding(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}})
-	if err != nil {
-		return nil, err
+	if binding, err := scram.NewTLSServerEndpointBinding(&tls.ConnectionState{PeerCertificates: []*x509.Certificate{certificate}}); err == nil {
+		x.conversation, x.mechanisms = server.NewConversationWithChannelBinding(binding), []string{MechanismPlus, Mechanism}
 	}
-	x.conversation = server.NewConversationWithChannelBinding(binding)
 	return x, nil
 }
+
+// Mechanisms returns the SASL mechanisms to offer, the preferred one first.
+func (x *Exchange) Mechanisms() []string { return x.mechanisms }
 
 // Step processes a client message and returns the server's response.
 func (x *Exchange) Step(message string) (string, error) { return x.conversation.Step(message) }

@@ -1,12 +1,15 @@
 package auth
 
 import (
+	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"math/big"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,8 +22,13 @@ func certificate(t *testing.T) *x509.Certificate {
 	if err != nil {
 		t.Fatal(err)
 	}
+	return signedBy(t, key)
+}
+
+func signedBy(t *testing.T, key crypto.Signer) *x509.Certificate {
+	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
-	made, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	made, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,6 +51,7 @@ func TestSCRAMExchange(t *testing.T) {
 		t.Error("the secret contains the password")
 	}
 	own, other := certificate(t), certificate(t)
+	unbindable := signedBy(t, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
 	for _, tt := range []struct {
 		name, secret, password string
 		server, client         *x509.Certificate // each side's certificate for channel binding
@@ -54,11 +63,16 @@ func TestSCRAMExchange(t *testing.T) {
 		{"the password behind the mock secret", "", "", nil, nil, false},
 		{"bound", secret, "pencil", own, own, true},
 		{"channel binding, wrong password", secret, "pen", own, own, false},
+		{"Ed25519", secret, "pencil", unbindable, nil, true},
+		{"Ed25519, wrong password", secret, "pen", unbindable, nil, false},
 		{"man in the middle", secret, "pencil", own, other, false},
 	} {
 		x, err := NewExchange("ada", tt.secret, []byte("cluster"), tt.server)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if slices.Contains(x.Mechanisms(), MechanismPlus) != (tt.server == own) {
+			t.Errorf("%s: the server offers %q", tt.name, x.Mechanisms())
 		}
 		client, err := scram.SHA256.NewClient("", tt.password, "")
 		if err != nil {
