@@ -79,7 +79,7 @@ spec:
       labels:
         app.kubernetes.io/name: ssmr
     spec:
-      terminationGracePeriodSeconds: 30  # longer than timing.drain
+      terminationGracePeriodSeconds: 40  # longer than preStop and timing.drain together
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -109,6 +109,10 @@ spec:
             - {name: sql, containerPort: 5433}
             - {name: cluster, containerPort: 5441}
             - {name: http, containerPort: 8433}
+          # SIGTERM closes the client port, so it must wait until the Service has stopped sending clients to this pod.
+          lifecycle:
+            preStop:
+              exec: {command: [sleep, "10"]}
           # /healthz does not depend on other nodes. With /readyz here, losing the majority would restart every pod.
           livenessProbe:
             httpGet: {path: /healthz, port: http, scheme: HTTPS}

@@ -190,7 +190,7 @@ func withSettings(cmd *cobra.Command, environ []string, run func(cfg *configs.Co
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		cfg, err := configs.FromFlags(cmd.Flags(), environ)
 		if err != nil {
-			return usageError{err}
+			return configError{err}
 		}
 		return run(cfg, args)
 	}
@@ -224,8 +224,11 @@ func asParent(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command 
 	return cmd
 }
 
-// usageError marks a mistake in the command line or the configuration.
+// usageError marks a mistake in the command line.
 type usageError struct{ error }
+
+// configError marks an invalid setting or configuration file.
+type configError struct{ error }
 
 // usageErrorf returns a usageError that refers to the help of cmd.
 func usageErrorf(cmd *cobra.Command, format string, args ...any) error {

@@ -28,8 +28,9 @@ import (
 // Exit codes other than 0.
 const (
 	exitFailure = 1  // the command failed
-	exitUsage   = 2  // the command line or the configuration is invalid
+	exitUsage   = 2  // the command line is invalid; the Go runtime also exits so after a crash
 	exitRestart = 75 // the process must be restarted (EX_TEMPFAIL); main tries to do so itself
+	exitConfig  = 78 // a setting is invalid (EX_CONFIG), so a supervisor should not restart the node
 )
 
 func main() {
@@ -63,8 +64,11 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		return exitFailure
 	}
 	fmt.Fprintln(stderr, "ssmr-server:", err)
-	if errors.As(err, new(usageError)) {
+	switch {
+	case errors.As(err, new(usageError)):
 		return exitUsage
+	case errors.As(err, new(configError)):
+		return exitConfig
 	}
 	return exitFailure
 }

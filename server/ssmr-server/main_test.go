@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"crypto/tls"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -82,47 +83,48 @@ func TestConfigOutputRoundTrips(t *testing.T) {
 	}
 }
 
-// A usage error exits with code 2, prints one line that names the mistake, and creates no files.
+// A mistake in the command line or the settings prints one line that names the mistake, and creates no files.
 func TestUsageErrorsAreOneLine(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "ssmr.yaml")
 	if err := os.WriteFile(file, []byte("partitions: 4\nlimits: {conections: 3}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
+		code int
 		env  string
 		args []string
 		want []string
 	}{
-		{"", []string{"start"}, []string{`unknown command "start"`, "ssmr-server help"}},
-		{"", []string{"--colour"}, []string{"colour"}},
-		{"", []string{"--groups", "2"}, []string{"renamed to --raft-groups"}},
-		{"", []string{"config", "--datadir", "x"}, []string{"did you mean --data-dir?"}},
-		{"", []string{"replace"}, []string{"name of a node", "ssmr-server help replace"}},
-		{"", []string{"replace", "n1", "n2"}, []string{`"n2"`}},
-		{"", []string{"quarantine", "redo"}, []string{`unknown command "redo"`}},
-		{"", []string{"completion", "csh"}, []string{`unknown command "csh"`}},
-		{"", []string{"demo", "--rate", "-1"}, []string{"--rate", "ssmr-server help demo"}},
-		{"", []string{"demo", "--grow", "--rate", "0"}, []string{"--rate must be at least"}},
-		{"", []string{"demo", "--port", "0"}, []string{"--port"}},
-		{"", []string{"demo", "node", file}, []string{"not the configuration file of a demo"}},
-		{"", []string{"cert", "node"}, []string{"name of a node"}},
-		{"", []string{"cert", "ca", "--days", "0"}, []string{"--days"}},
-		{"", []string{"cert", "client", "ada", "--host", "x"}, []string{"--host"}},
-		{"", []string{"--partitions"}, []string{"partitions"}},
-		{"", []string{"--partitions", "0"}, []string{"partitions", "1 to 1024"}},
-		{"", []string{"--node", "a b"}, []string{"node", "letters"}},
-		{"", []string{"--listen", "5433"}, []string{"listen", "host:port"}},
-		{"", []string{"stray", "--partitions", "1"}, []string{`"stray"`}},
-		{"", []string{"--partitions", "1", "stray"}, []string{`"stray"`}},
-		{"", []string{"config", "--log-level", "loud"}, []string{"log.level", "debug, info, warn or error"}},
-		{"SSMR_PARTITION=4", nil, []string{"SSMR_PARTITION", "SSMR_PARTITIONS"}},
-		{"SSMR_TIMING_DRAIN=soon", nil, []string{"timing.drain", "soon", "duration"}},
-		{"", []string{"--config", file}, []string{"limits.conections", file}},
-		{"", []string{"--config", file + ".not"}, []string{file + ".not"}},
-		{"", []string{"--cluster-nodes", "n2=127.0.0.1:1,n3=127.0.0.1:2"}, []string{"n1", "cluster.nodes"}},
+		{exitUsage, "", []string{"start"}, []string{`unknown command "start"`, "ssmr-server help"}},
+		{exitUsage, "", []string{"--colour"}, []string{"colour"}},
+		{exitUsage, "", []string{"--groups", "2"}, []string{"renamed to --raft-groups"}},
+		{exitUsage, "", []string{"config", "--datadir", "x"}, []string{"did you mean --data-dir?"}},
+		{exitUsage, "", []string{"replace"}, []string{"name of a node", "ssmr-server help replace"}},
+		{exitUsage, "", []string{"replace", "n1", "n2"}, []string{`"n2"`}},
+		{exitUsage, "", []string{"quarantine", "redo"}, []string{`unknown command "redo"`}},
+		{exitUsage, "", []string{"completion", "csh"}, []string{`unknown command "csh"`}},
+		{exitUsage, "", []string{"demo", "--rate", "-1"}, []string{"--rate", "ssmr-server help demo"}},
+		{exitUsage, "", []string{"demo", "--grow", "--rate", "0"}, []string{"--rate must be at least"}},
+		{exitUsage, "", []string{"demo", "--port", "0"}, []string{"--port"}},
+		{exitUsage, "", []string{"demo", "node", file}, []string{"not the configuration file of a demo"}},
+		{exitUsage, "", []string{"cert", "node"}, []string{"name of a node"}},
+		{exitUsage, "", []string{"cert", "ca", "--days", "0"}, []string{"--days"}},
+		{exitUsage, "", []string{"cert", "client", "ada", "--host", "x"}, []string{"--host"}},
+		{exitUsage, "", []string{"--partitions"}, []string{"partitions"}},
+		{exitConfig, "", []string{"--partitions", "0"}, []string{"partitions", "1 to 1024"}},
+		{exitConfig, "", []string{"--node", "a b"}, []string{"node", "letters"}},
+		{exitConfig, "", []string{"--listen", "5433"}, []string{"listen", "host:port"}},
+		{exitUsage, "", []string{"stray", "--partitions", "1"}, []string{`"stray"`}},
+		{exitUsage, "", []string{"--partitions", "1", "stray"}, []string{`"stray"`}},
+		{exitConfig, "", []string{"config", "--log-level", "loud"}, []string{"log.level", "debug, info, warn or error"}},
+		{exitConfig, "SSMR_PARTITION=4", nil, []string{"SSMR_PARTITION", "SSMR_PARTITIONS"}},
+		{exitConfig, "SSMR_TIMING_DRAIN=soon", nil, []string{"timing.drain", "soon", "duration"}},
+		{exitConfig, "", []string{"--config", file}, []string{"limits.conections", file}},
+		{exitConfig, "", []string{"--config", file + ".not"}, []string{file + ".not"}},
+		{exitConfig, "", []string{"--cluster-nodes", "n2=127.0.0.1:1,n3=127.0.0.1:2"}, []string{"n1", "cluster.nodes"}},
 	} {
 		o := call(t, []string{c.env}, c.args...)
-		if o.code != 2 || o.stdout != "" || strings.Count(o.stderr, "\n") != 1 || !strings.HasPrefix(o.stderr, "ssmr-server: ") || len(o.files) > 0 {
+		if o.code != c.code || o.stdout != "" || strings.Count(o.stderr, "\n") != 1 || !strings.HasPrefix(o.stderr, "ssmr-server: ") || len(o.files) > 0 {
 			t.Errorf("%s %v: %+v", c.env, c.args, o)
 		}
 		for _, want := range c.want {
@@ -238,5 +240,17 @@ func TestPluginWrongArguments(t *testing.T) {
 		if o := call(t, nil, append([]string{"plugin"}, args...)...); o.code != 0 {
 			t.Errorf("%v: %+v", args, o)
 		}
+	}
+}
+
+// The unit must restart a node after a crash, which the Go runtime reports with exit code 2.
+func TestSystemdGivesUpOnlyOnInvalidSettings(t *testing.T) {
+	unit, err := os.ReadFile("../../configs/systemd/ssmr.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	code := call(t, nil, "--partitions", "0").code
+	if want := fmt.Sprintf("\nRestartPreventExitStatus=%d\n", code); code == 2 || !strings.Contains(string(unit), want) {
+		t.Errorf("an invalid setting gives exit code %d, want a code other than 2 and %q in the unit", code, want)
 	}
 }

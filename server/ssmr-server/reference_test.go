@@ -43,8 +43,9 @@ func TestCommandsReference(t *testing.T) {
 	fmt.Fprintf(&page, "\n| Exit code | Meaning |\n|---|---|\n"+
 		"| 0 | The command succeeded. |\n"+
 		"| %d | The command failed. |\n"+
-		"| %d | The command line or the configuration is invalid. |\n"+
-		"| %d | The node tried to restart itself and could not. Start it again. |\n", exitFailure, exitUsage, exitRestart)
+		"| %d | The command line is invalid, or the program has crashed. |\n"+
+		"| %d | The node tried to restart itself and could not. Start it again. |\n"+
+		"| %d | A setting is invalid. |\n", exitFailure, exitUsage, exitRestart, exitConfig)
 	for _, cmd := range commands {
 		writeCommandReference(&page, cmd)
 	}

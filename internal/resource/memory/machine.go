@@ -55,14 +55,16 @@ func cgroupLimits(root fs.FS) []int64 {
 		if len(parts) != 3 {
 			continue
 		}
-		dir, file := "sys/fs/cgroup", "memory.max"
+		dir, files := "sys/fs/cgroup", []string{"memory.max", "memory.high"} // above memory.high, the kernel throttles the process
 		if strings.Contains(","+parts[1]+",", ",memory,") {
-			dir, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
+			dir, files = "sys/fs/cgroup/memory", []string{"memory.limit_in_bytes"}
 		} else if parts[1] != "" {
 			continue
 		}
 		for at := path.Clean("/" + parts[2]); ; at = path.Dir(at) {
-			limits = append(limits, field(root, path.Join(dir, at, file), ""))
+			for _, file := range files {
+				limits = append(limits, field(root, path.Join(dir, at, file), ""))
+			}
 			if at == "/" {
 				break
 			}

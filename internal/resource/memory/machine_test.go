@@ -23,6 +23,10 @@ func TestMachineMemory(t *testing.T) {
 			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/system.slice/ssmr.service\n",
 			"sys/fs/cgroup/system.slice/ssmr.service/memory.max": "max\n", "sys/fs/cgroup/system.slice/memory.max": "3000000000\n",
 		}, 3000000000},
+		{"cgroup 2 that throttles", map[string]string{
+			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/a/b\n",
+			"sys/fs/cgroup/a/b/memory.max": "3000000000\n", "sys/fs/cgroup/a/b/memory.high": "max\n", "sys/fs/cgroup/a/memory.high": "1000000000\n",
+		}, 1000000000},
 		{"cgroup 2 of a container", map[string]string{
 			"proc/meminfo": meminfo, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "2000000000\n",
 		}, 2000000000},

@@ -72,6 +72,9 @@ type container struct {
 		Name      string
 		MountPath string `yaml:"mountPath"`
 	} `yaml:"volumeMounts"`
+	Lifecycle struct {
+		PreStop struct{ Exec struct{ Command []string } } `yaml:"preStop"`
+	}
 	LivenessProbe  probe `yaml:"livenessProbe"`
 	ReadinessProbe probe `yaml:"readinessProbe"`
 }
@@ -142,7 +145,7 @@ func readKubernetes(t *testing.T) (d deployment) {
 			host: name + "." + set.ServiceName, args: c.Args, env: imageEnvironment(t), files: files,
 			volume: c.mountPath(set.VolumeClaimTemplates[0].Metadata.Name),
 			live:   c.probeURL(c.LivenessProbe), ready: c.probeURL(c.ReadinessProbe),
-			stopTimeout: time.Duration(pod.TerminationGracePeriodSeconds) * time.Second,
+			stopTimeout: time.Duration(pod.TerminationGracePeriodSeconds)*time.Second - c.stopDelay(t),
 		}
 		for _, p := range c.Ports {
 			n.ports = append(n.ports, p.ContainerPort)
@@ -156,6 +159,18 @@ func readKubernetes(t *testing.T) (d deployment) {
 		d.nodes = append(d.nodes, n)
 	}
 	return d
+}
+
+// stopDelay returns the part of the grace period that passes before SIGTERM.
+func (c container) stopDelay(t *testing.T) time.Duration {
+	return parseDuration(t, find(t, strings.Join(c.Lifecycle.PreStop.Exec.Command, " "), `^sleep (\d+)$`)+"s")
+}
+
+// Kubernetes removes a pod from the Service while it stops the pod, not before.
+func TestPodsLeaveServiceBeforeTheyStop(t *testing.T) {
+	if delay := readManifest(t)["StatefulSet/ssmr"].Spec.Template.Spec.Containers[0].stopDelay(t); delay < 5*time.Second {
+		t.Errorf("a pod gets SIGTERM after %s, want at least 5s", delay)
+	}
 }
 
 // No pod is ready until it has reached the others, so neither starting nor finding a pod may depend on readiness.
