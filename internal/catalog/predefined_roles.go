@@ -41,10 +41,10 @@ func PredefinedRoles() []Role {
 // Predefined reports whether r is one of the PredefinedRoles.
 func (r *Role) Predefined() bool { return r.ID != 0 && r.ID < firstUserRole }
 
-// predefinedRights returns the privileges that the actor has on every object of class c through membership in
-// predefined roles.
+// predefinedRights returns the privileges that the actor has on every object of class c, because it is a
+// predefined role or inherits from one.
 func (a *Actor) predefinedRights(c ObjectClass) (all privilege.Set) {
-	reads, writes := a.inherited[ReadAllData], a.inherited[WriteAllData]
+	reads, writes := a.HasPrivilegesOf(ReadAllData), a.HasPrivilegesOf(WriteAllData)
 	switch {
 	case c == TableClass:
 		if reads {
@@ -53,7 +53,7 @@ func (a *Actor) predefinedRights(c ObjectClass) (all privilege.Set) {
 		if writes {
 			all |= privilege.Insert | privilege.Update | privilege.Delete
 		}
-		if a.inherited[Admin] {
+		if a.HasPrivilegesOf(Admin) {
 			all |= privilege.Move
 		}
 	case c == SequenceClass:

@@ -307,6 +307,15 @@ func (b *binder) dropRole(s *ast.DropRole) (*plan.Plan, error) {
 
 // grantRole binds GRANT and REVOKE of roles.
 func (b *binder) grantRole(s *ast.GrantRole) (*plan.Plan, error) {
+	if s.By != nil { // the grantor is not recorded, because it has no effect on privileges in PostgreSQL 15
+		by, err := b.roleID(*s.By)
+		if err != nil {
+			return nil, err
+		}
+		if !s.Revoke && by != b.Config.Role && !b.actor().Superuser {
+			return nil, pgerror.New(pgerror.InsufficientPrivilege, "must be superuser to set grantor")
+		}
+	}
 	r := &roleChanges{b: b}
 	for _, name := range s.Roles {
 		id, err := b.roleID(name)

@@ -49,10 +49,12 @@ func (p *parser) grantRole() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	if p.acceptWords("granted", "by") { // pg_dumpall writes it, but a membership does not record its grantor
-		if _, err := p.roleName(); err != nil {
+	if p.acceptWords("granted", "by") {
+		by, err := p.roleName()
+		if err != nil {
 			return nil, err
 		}
+		g.By = &by
 	}
 	if g.Revoke {
 		p.dropBehavior()
