@@ -43,6 +43,16 @@ func expandVariadic(fn *Overload, n int) (overloadCandidate, bool) {
 	return overloadCandidate{fn, args}, true
 }
 
+// expandAll returns the candidates for the overloads that accept n arguments.
+func expandAll(overloads []*Overload, n int) (list []overloadCandidate) {
+	for _, fn := range overloads {
+		if c, ok := expandVariadic(fn, n); ok {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
 // ResolveFunction returns the overload that PostgreSQL would call for arguments of the given types. Pass
 // datum.Unknown for untyped literals and parameters. It fails with 42883 if no overload matches, with 42725 if the
 // call is ambiguous, and with 0A000 if ssmr does not implement the function.
@@ -55,13 +65,7 @@ func ResolveFunction(name string, args []datum.Type) (*Overload, error) {
 }
 
 func resolveFunction(name string, args []datum.Type) (overloadCandidate, error) {
-	var list []overloadCandidate
-	for _, fn := range builtins().byName[name] {
-		if c, ok := expandVariadic(fn, len(args)); ok {
-			list = append(list, c)
-		}
-	}
-	c, n := chooseOverload(list, args)
+	c, n := chooseOverload(expandAll(builtins().byName[name], len(args)), args)
 	switch {
 	case n == 1:
 		if !c.fn.Supported {
@@ -71,6 +75,9 @@ func resolveFunction(name string, args []datum.Type) (overloadCandidate, error) 
 	case n == 0:
 		if err := UnsupportedFunctionError(name); err != nil {
 			return c, err
+		}
+		if missing, n := chooseOverload(postgresCandidates(name, len(args)), args); n == 1 {
+			return c, notSupportedCall(missing.fn)
 		}
 		return c, pgerror.New(pgerror.UndefinedFunction, "function %s does not exist", signature(name, args)).
 			WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")

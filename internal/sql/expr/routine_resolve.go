@@ -26,14 +26,10 @@ const (
 const NoBuiltins = -1
 
 // ChooseFunction resolves a call among the user's candidates and the built-in functions and aggregates of that name,
-// which have the rank builtinRank.
+// which have the rank builtinRank. A user's candidate never gets a call that PostgreSQL would give to a built-in function,
+// even if ssmr lacks that function. Its owner could otherwise capture the calls of more privileged roles.
 func ChooseFunction(name string, args []datum.Type, user []UserCandidate, builtinRank int) int {
-	var list []overloadCandidate
-	for _, fn := range builtins().byName[name] {
-		if c, ok := expandVariadic(fn, len(args)); ok {
-			list = append(list, c)
-		}
-	}
+	list := expandAll(builtins().byName[name], len(args))
 	for i := range allAggregates() {
 		if def := &allAggregates()[i]; def.Name == name {
 			if c := aggregateCandidate(def); len(c.args) == len(args) {
@@ -41,8 +37,15 @@ func ChooseFunction(name string, args []datum.Type, user []UserCandidate, builti
 			}
 		}
 	}
-	set := mergeCandidates(list, builtinRank, user)
-	return set.result(chooseOverload(set.list, args))
+	choose := func(builtin []overloadCandidate) int {
+		set := mergeCandidates(builtin, builtinRank, user)
+		return set.result(chooseOverload(set.list, args))
+	}
+	choice := choose(list)
+	if choice >= 0 && choose(postgresCandidates(name, len(args))) == BuiltinCandidate {
+		return BuiltinCandidate
+	}
+	return choice
 }
 
 // ChooseOperator is like ChooseFunction, for an operator with one or two operands.

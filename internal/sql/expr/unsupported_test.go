@@ -31,3 +31,27 @@ func TestUnsupportedNames(t *testing.T) {
 		t.Errorf("to_tsvectorr(): %v", err)
 	}
 }
+
+func TestMissingFunctionsCannotBeCaptured(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		args, user []datum.Type
+		rank, want int // the rank of the built-in functions; the user's candidate has 1
+	}{
+		{"xmlcomment", []datum.Type{datum.Unknown}, []datum.Type{datum.Text}, 0, BuiltinCandidate},
+		{"lo_create", []datum.Type{datum.OID}, []datum.Type{datum.OID}, 0, BuiltinCandidate},
+		{"pg_switch_wal", nil, nil, 0, BuiltinCandidate},
+		{"pg_backup_start", []datum.Type{datum.Text}, []datum.Type{datum.Text}, 0, BuiltinCandidate}, // with a default argument
+		{"hashint4", []datum.Type{datum.Int4}, []datum.Type{datum.Numeric}, 0, BuiltinCandidate},
+		{"pg_switch_wal", nil, nil, 2, 0},
+		{"pg_switch_wal", nil, nil, NoBuiltins, 0},
+		{"width", []datum.Type{datum.Int4}, []datum.Type{datum.Int8}, 0, 0},
+	} {
+		if got := ChooseFunction(c.name, c.args, []UserCandidate{{Args: c.user, Rank: 1}}, c.rank); got != c.want {
+			t.Errorf("%s with the built-in rank %d: chose %d, want %d", signature(c.name, c.args), c.rank, got, c.want)
+		}
+	}
+	if _, err := ResolveFunction("pg_rotate_logfile", nil); !pgerror.HasCode(err, pgerror.FeatureNotSupported) {
+		t.Errorf("pg_rotate_logfile() returned %v, want 0A000", err)
+	}
+}
