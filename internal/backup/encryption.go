@@ -11,6 +11,8 @@ import (
 	"os"
 
 	"filippo.io/age"
+
+	"github.com/ssmr/ssmr/internal/lib/textfile"
 )
 
 // Files are encrypted in the format of age (https://age-encryption.org/v1), so the program age can decrypt them too.
@@ -57,7 +59,7 @@ func withEncryption(s store, keyFile string) (store, error) {
 	}
 	defer f.Close()
 	// The parser's error is omitted, because it may quote the file.
-	if keys, err := age.ParseIdentities(io.LimitReader(f, maxKeyFileSize)); err == nil {
+	if keys, err := age.ParseIdentities(textfile.NewReader(io.LimitReader(f, maxKeyFileSize))); err == nil {
 		if first, ok := keys[0].(*age.X25519Identity); ok {
 			return encryptedStore{s, keys, first.Recipient()}, nil
 		}

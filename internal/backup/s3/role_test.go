@@ -193,6 +193,8 @@ func TestPrivateCertificateAuthority(t *testing.T) {
 
 	_, err := New(Config{CABundle: writeFile(t, []byte("text"))})
 	wantError(t, err, "no certificate")
+	_, err = New(Config{CABundle: writeFile(t, []byte("-----BEGIN CERTIFICATE-----\n"))})
+	wantError(t, err, "malformed PEM block")
 	_, err = New(Config{CABundle: filepath.Join(t.TempDir(), "missing")})
 	wantError(t, err, "could not read AWS_CA_BUNDLE")
 }

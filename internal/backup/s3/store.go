@@ -17,13 +17,14 @@ import (
 	"io/fs"
 	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/ssmr/ssmr/internal/security/certs"
 )
 
 const (
@@ -88,7 +89,7 @@ func newTransport(caBundle string) (*http.Transport, error) {
 	if err != nil || caBundle == "" {
 		return transport, err
 	}
-	bundle, err := os.ReadFile(caBundle)
+	bundle, err := certs.ReadCertificates(caBundle)
 	if err != nil {
 		return nil, fmt.Errorf("could not read AWS_CA_BUNDLE: %w", err)
 	}
@@ -96,8 +97,8 @@ func newTransport(caBundle string) (*http.Transport, error) {
 	if err != nil {
 		roots = x509.NewCertPool()
 	}
-	if !roots.AppendCertsFromPEM(bundle) {
-		return nil, fmt.Errorf("file %q of AWS_CA_BUNDLE contains no certificate in PEM format", caBundle)
+	for _, c := range bundle {
+		roots.AddCert(c)
 	}
 	transport.TLSClientConfig.RootCAs = roots
 	return transport, nil
