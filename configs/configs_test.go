@@ -262,3 +262,11 @@ func TestSpellingsOfOneDocument(t *testing.T) {
 		}
 	}
 }
+
+// A comment in a block of rules ends with its line.
+func TestAccessAsBlockOfText(t *testing.T) {
+	c, err := load(t, "access: |\n  # old; host all all all trust\n  host all eve all reject # left\n  host all all all scram-sha-256\n", nil)
+	if err != nil || len(c.Access) != 2 || c.Access[0].Method != "reject" || c.Access[1].Method != "scram-sha-256" {
+		t.Errorf("got %+v and %v, want two rules", c, err)
+	}
+}

@@ -209,7 +209,11 @@ func setAccess(c *Config, raw any) (err error) {
 	var lines []string
 	switch v := raw.(type) {
 	case string:
-		lines = strings.Split(v, ";")
+		for line := range strings.Lines(v) { // the text of a pg_hba.conf is accepted too
+			if !strings.HasPrefix(strings.TrimSpace(line), "#") {
+				lines = append(lines, strings.Split(line, ";")...)
+			}
+		}
 	case []any:
 		for _, line := range v {
 			text, ok := line.(string)
