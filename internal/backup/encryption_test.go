@@ -55,7 +55,7 @@ func TestKeys(t *testing.T) {
 	}
 
 	both := filepath.Join(t.TempDir(), "keys")
-	check(t, os.WriteFile(both, slices.Concat(must(os.ReadFile(other)), must(os.ReadFile(key))), 0o600))
+	check(t, os.WriteFile(both, slices.Concat([]byte("\ufeff"), must(os.ReadFile(other)), must(os.ReadFile(key))), 0o600))
 	r := must(openEncrypted(dir, both).Latest(t.Context(), nil))
 	check(t, r.Verify(t.Context(), nil))
 	if !bytes.Equal(must(read(t.Context(), r, "rows")), rows) {
