@@ -130,8 +130,8 @@ func (c Connectionless) Open(ctx context.Context, start session.Startup) (sessio
 	return c.Port.Open(ctx, start)
 }
 
-// Rule returns the access rule that matches a client. During startup the roles are unknown, so it fails if the
-// answer depends on a role's memberships.
+// Rule returns the access rule that matches a client. During startup, it fails unless the client is
+// trusted whatever its role's memberships are. Only such a client may learn from Open what the node is waiting for.
 func (p *Port) Rule(c *auth.Client) (rule *auth.Rule, err error) {
 	snap := p.Catalog()
 	if snap == nil {
@@ -146,6 +146,9 @@ func (p *Port) Rule(c *auth.Client) (rule *auth.Rule, err error) {
 		}
 	}
 	rule = p.cfg.Rules.Match(c)
+	if snap == nil && (rule == nil || rule.Method != auth.Trust || rule.RequireCert) {
+		return nil, errStartingUp() // pg_isready takes any other rejection for a server that is ready
+	}
 	return rule, err
 }
 
