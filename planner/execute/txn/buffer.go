@@ -32,7 +32,8 @@ type Buffer struct {
 	yields        bool // see YieldDuringCommit
 	// loadedPartition has an object of the first bulk load. It is 0 if there is none.
 	loadedPartition object.PartitionID
-	// piecePartitions lists the partitions that receive pieces of the change list.
+	// pieces counts the pieces of the change list, and piecePartitions lists the partitions that receive them.
+	pieces          int
 	piecePartitions []object.PartitionID
 }
 

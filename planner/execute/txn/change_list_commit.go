@@ -14,7 +14,7 @@ import (
 
 // writeChangeList adds the change list to the transaction's writes, so that it commits atomically with the rows. It must follow
 // the last write of a row, and the last change of a publication.
-func (t *Transaction) writeChangeList(ctx context.Context, ids *messageIDs) error {
+func (t *Transaction) writeChangeList(ctx context.Context) error {
 	l, set := &t.Changes, t.state.Set
 	l.trackOwnAdditions()
 	if len(l.tracked) == 0 {
@@ -32,11 +32,12 @@ func (t *Transaction) writeChangeList(ctx context.Context, ids *messageIDs) erro
 	set.UseTable(catalog.MessageTable())
 	fallback := t.messagePartition()
 	w := changelist.NewWriter(t.ID().String(), func(p object.PartitionID, piece []byte) error {
+		t.Buffer.pieces++
 		if !slices.Contains(t.Buffer.piecePartitions, p) {
 			t.Buffer.piecePartitions = append(t.Buffer.piecePartitions, p)
 		}
 		row := catalog.Message{Piece: true, Content: string(piece)}.Row()
-		set.Create(ids.nextIn(p), rwset.Place{Location: object.Location{Partition: p}}, row)
+		set.Create(catalog.MessageIDIn(p, t.opts.Database, t.nextMessageKey()), rwset.Place{Location: object.Location{Partition: p}}, row)
 		return t.Buffer.EvictIfLarge(ctx)
 	})
 	// A change stays in the partition of its row. It thus adds no participant to the commit, and does not leave its region.

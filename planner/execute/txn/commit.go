@@ -33,11 +33,10 @@ func (t *Transaction) Commit(ctx context.Context) error {
 		return err
 	}
 	// The change list may make the transaction spill, and a spilled message would lose its rank. The messages therefore come last.
-	ids := messageIDs{database: t.opts.Database, locks: &t.Locks}
-	if err := t.writeChangeList(ctx, &ids); err != nil {
+	if err := t.writeChangeList(ctx); err != nil {
 		return err
 	}
-	if err := t.writeMessages(ctx, &ids, true); err != nil {
+	if err := t.writeMessages(ctx, true); err != nil {
 		return err
 	}
 	err := t.state.CheckIntact()
@@ -181,7 +180,7 @@ func (c *committer) commitRows(ctx context.Context) error {
 			return err
 		}
 		whole := &command.Transaction{Parts: parts, Owner: owner, Revision: c.revision, LockTimeout: c.locks.Timeout()}
-		writesOnlyDecision := c.catalogs.Changed() && c.state.Set.Writes() == 1 && c.bulk == nil
+		writesOnlyDecision := c.catalogs.Changed() && c.state.Set.Writes() == 1+c.buffer.pieces && c.bulk == nil // as for TRUNCATE on a full disk
 		whole.UsesReserve = writesOnlyDecision
 		var failed error
 		if c.bulk != nil {

@@ -14,7 +14,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
-	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 )
 
 // Emit adds a logical decoding message to the transaction, after its writes so far. The message becomes a write only at commit,
@@ -30,7 +29,7 @@ func (mgr *Manager) EmitAlone(ctx context.Context, opts Options, prefix, content
 	if err := t.Emit(ctx, prefix, content); err != nil {
 		return 0, err
 	}
-	if err := t.writeMessages(ctx, &messageIDs{database: opts.Database, locks: &t.Locks}, false); err != nil {
+	if err := t.writeMessages(ctx, false); err != nil {
 		return 0, err
 	}
 	c := t.newCommitter()
@@ -39,7 +38,7 @@ func (mgr *Manager) EmitAlone(ctx context.Context, opts Options, prefix, content
 }
 
 // writeMessages adds the transaction's messages to its writes.
-func (t *Transaction) writeMessages(ctx context.Context, ids *messageIDs, transactional bool) error {
+func (t *Transaction) writeMessages(ctx context.Context, transactional bool) error {
 	messages := t.Events.Messages()
 	if len(messages) == 0 {
 		return nil
@@ -52,9 +51,9 @@ func (t *Transaction) writeMessages(ctx context.Context, ids *messageIDs, transa
 		}
 		var id object.ID
 		if snap.Cluster.Has(format.EveryChange) {
-			id = ids.nextIn(p)
+			id = catalog.MessageIDIn(p, t.opts.Database, t.nextMessageKey())
 		} else {
-			id = ids.nextHashedTo(snap, table, p)
+			id = t.hashedMessageID(snap, table, p)
 		}
 		row := catalog.Message{Transactional: transactional, Prefix: m.Channel, Content: m.Payload}.Row()
 		set.Read(id, rwset.Place{}, 0, command.UsedColumns{})
@@ -77,29 +76,19 @@ func (t *Transaction) messagePartition() object.PartitionID {
 	return t.Catalog().SlotPartition(catalog.HashSlot(t.ID().String()))
 }
 
-// messageIDs generates the IDs of one transaction's rows in catalog.MessageTable.
-type messageIDs struct {
-	database object.OID
-	locks    *locking.Rows
-	serial   uint64
+// nextMessageKey returns a key for a row of catalog.MessageTable that is unique in the cluster.
+func (t *Transaction) nextMessageKey() []byte {
+	t.messages++
+	return binary.BigEndian.AppendUint64([]byte(t.ID().String()), t.messages)
 }
 
-func (g *messageIDs) nextKey() []byte {
-	g.serial++
-	return binary.BigEndian.AppendUint64([]byte(g.locks.Owner().String()), g.serial)
-}
-
-func (g *messageIDs) nextIn(p object.PartitionID) object.ID {
-	return catalog.MessageIDIn(p, g.database, g.nextKey())
-}
-
-// nextHashedTo is nextIn for a cluster without format.EveryChange. It chooses another partition if p has no hash slots.
-func (g *messageIDs) nextHashedTo(snap *catalog.Snapshot, table *catalog.Table, p object.PartitionID) object.ID {
+// hashedMessageID returns a new ID whose hash selects p, or another partition if p has no hash slots.
+func (t *Transaction) hashedMessageID(snap *catalog.Snapshot, table *catalog.Table, p object.PartitionID) object.ID {
 	if !slices.ContainsFunc(snap.Slots, func(l object.Location) bool { return l.Partition == p }) {
 		p = snap.SlotPartition(0)
 	}
 	for {
-		if id := catalog.MessageID(g.database, g.nextKey()); snap.Home(table, id).Partition == p {
+		if id := catalog.MessageID(t.opts.Database, t.nextMessageKey()); snap.Home(table, id).Partition == p {
 			return id
 		}
 	}

@@ -111,6 +111,7 @@ type Transaction struct {
 	Separations Separations
 
 	changed   changeCounts
+	messages  uint64                 // see nextMessageKey
 	revision  object.Revision        // see ChooseRevision
 	recording *recording.Transaction // nil if the transaction is not recorded
 	sampled   bool                   // true once a session's transaction has been offered to the sampler

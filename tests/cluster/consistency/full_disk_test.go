@@ -88,6 +88,21 @@ func testFullDisks(t *testing.T) {
 	harness.MustExec(t, conn, "INSERT INTO spread TABLE plain")
 }
 
+// TestPublishedTableShrinksOnFullDisk checks that a transaction's change list does not count as growth.
+func TestPublishedTableShrinksOnFullDisk(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		n := testcluster.Start(t, 1).Nodes[0]
+		conn := harness.Connect(t, n)
+		harness.MustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2); CREATE PUBLICATION p FOR TABLE t")
+		n.SetDisk("reserve")
+		time.Sleep(3 * time.Second)
+		wantSQLState(t, conn, "53100", "INSERT INTO t VALUES (3), (4)")
+		for _, sql := range []string{"BEGIN; DELETE FROM t WHERE id = 1; COMMIT", "TRUNCATE t CASCADE", "BEGIN; TRUNCATE t; COMMIT"} {
+			harness.MustExec(t, conn, sql)
+		}
+	})
+}
+
 func TestStarvedReplicaRejectsNoWrite(t *testing.T) {
 	testcluster.Run(t, testStarvedReplicaRejectsNoWrite)
 }
