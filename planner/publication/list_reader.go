@@ -97,7 +97,7 @@ func (l *listReader) finish(ctx context.Context) (listed []object.OID, _ error) 
 	if err != nil {
 		return nil, err
 	}
-	return listed, l.steps.finish(ctx, func(c rowChange) *relation { return l.targetOf(c).relation })
+	return listed, l.steps.finish(ctx, func(listed uint32) *relation { return l.targets[listed-1].relation })
 }
 
 func (l *listReader) beginList(transaction, header []byte) (err error) {

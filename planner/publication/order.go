@@ -170,7 +170,8 @@ func (o *orderer) hold(ctx context.Context, r *relation, c rowChange, before, af
 		if isUpdate && sameValues(before, after, x.Def.Reads) {
 			continue
 		}
-		old, now := uniqueValue(ctx, x, before), uniqueValue(ctx, x, after)
+		old, _ := uniqueValue(ctx, x, before)
+		now, _ := uniqueValue(ctx, x, after)
 		if old == now && old != unknownValue && !x.Def.IsExclusion() { // any two rows with the same guard may collide
 			continue
 		}
@@ -197,18 +198,18 @@ func (o *orderer) hold(ctx context.Context, r *relation, c rowChange, before, af
 // unknownValue stands for all values of an index that calls a user-defined function, which cannot be evaluated here.
 const unknownValue = "unknown"
 
-// uniqueValue returns the index entry of a row, or "" if the row is nil or has none.
-func uniqueValue(ctx context.Context, x *globalindex.Index, row []datum.Datum) object.ID {
+// uniqueValue returns the index entry of a row and its values, or "" if the row is nil or has none.
+func uniqueValue(ctx context.Context, x *globalindex.Index, row []datum.Datum) (object.ID, []datum.Datum) {
 	if row == nil {
-		return ""
+		return "", nil
 	}
 	var env expr.Env
 	env.Interrupt = ctx
-	value, _, err := x.Entry(&env, row)
+	id, values, err := x.Entry(&env, row)
 	if err != nil {
-		return unknownValue
+		return unknownValue, nil
 	}
-	return value
+	return id, values
 }
 
 // addResult gives a change its final place. Changes without an order surround the others: deletes come first, then updates, and

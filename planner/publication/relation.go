@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/changelist"
@@ -23,7 +24,8 @@ type relation struct {
 	// Each column that has not been dropped is visible or hidden.
 	visible, hidden []int
 	identity        catalog.ReplicaIdentity
-	unique          []*globalindex.Index
+	unique          []*globalindex.Index                  // includes the exclusion constraints
+	exclusions      map[object.OID]*globalindex.Exclusion // by constraint
 
 	decoder *changelog.RowDecoder
 	// retyped has the previous types of the columns whose types the current transaction has changed. Only net effects have them.
@@ -76,17 +78,35 @@ func newRelation(t *catalog.Table, published changelist.Relation, publications [
 			rel.visible = append(rel.visible, i)
 		}
 	}
-	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Unique || x.IsExclusion() {
-			index, err := globalindex.New(t, t.BareIndex(x))
-			if err != nil {
-				return nil, err
-			}
-			rel.unique = append(rel.unique, index)
-		}
+	if err := rel.prepareConstraints(); err != nil {
+		return nil, err
 	}
 	rel.decoder, err = changelog.NewRowDecoder(t)
 	return rel, err
+}
+
+// prepareConstraints fills unique and exclusions.
+func (r *relation) prepareConstraints() error {
+	t := r.table
+	r.exclusions = make(map[object.OID]*globalindex.Exclusion)
+	for i := range t.Indexes {
+		switch x := t.BareIndex(&t.Indexes[i]); {
+		case x.IsExclusion():
+			e, err := globalindex.NewExclusion(t, x)
+			if err != nil {
+				return err
+			}
+			r.exclusions[x.OID] = e
+			r.unique = append(r.unique, e.Index)
+		case x.Unique:
+			index, err := globalindex.New(t, x)
+			if err != nil {
+				return err
+			}
+			r.unique = append(r.unique, index)
+		}
+	}
+	return nil
 }
 
 // noteRetyped fills retyped, given the table's descriptor before the transaction.

@@ -12,7 +12,9 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/extsort"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -52,8 +54,10 @@ const splitMark, moveMark, heldEntry = 0, 1, 2
 // stepOrderer passes the entries of change lists to an orderer.
 type stepOrderer struct {
 	orderer *orderer
-	values  *extsort.Sorter // the unique values that entries take and release, by step, constraint and value
-	held    *extsort.Sorter // the entries that are in values, each after its marks
+	// values has the unique values that entries take and release, by step, constraint and value. For an exclusion constraint,
+	// the sorter's value is the entry's rowChange.listed and valueUse.keys.
+	values *extsort.Sorter
+	held   *extsort.Sorter // the entries that are in values, each after its marks
 }
 
 func newStepOrderer(o *orderer, sorter func() *extsort.Sorter) *stepOrderer {
@@ -70,38 +74,35 @@ func (s *stepOrderer) emit(ctx context.Context, at listPlace, turn uint32, c row
 	return s.orderer.addAt(ctx, at.seq, append(appendUint32(appendUint32(nil, at.list), turn), tieBreak...), c)
 }
 
-// valueUse is a unique value that a change takes or releases. It is inexact if it stands for several values that may not collide.
+// valueUse is a unique value that a change takes or releases.
 type valueUse struct {
-	constraint        object.OID // 0 for the storage key
-	value             object.ID
-	releases, inexact bool
+	constraint object.OID // 0 for the storage key
+	value      object.ID  // for an exclusion constraint, the guard that colliding rows share
+	keys       []datum.Datum
+	releases   bool
 }
 
 // uses returns the unique values that a change takes and releases. As in PostgreSQL, deferrable constraints are ignored, because a
 // subscriber does not check them row by row.
 func (r *relation) uses(ctx context.Context, before, after []datum.Datum) (list []valueUse) {
-	note := func(constraint object.OID, old, now object.ID, inexact bool) {
-		if old == now && !inexact {
-			return
-		}
-		if old != "" {
-			list = append(list, valueUse{constraint, old, true, inexact})
-		}
-		if now != "" {
-			list = append(list, valueUse{constraint, now, false, inexact})
-		}
-	}
 	if !r.table.HiddenKey() {
-		note(0, storageKey(r.table, before), storageKey(r.table, after), false)
+		if old, now := storageKey(r.table, before), storageKey(r.table, after); old != now {
+			list = append(list, valueUse{value: old, releases: true}, valueUse{value: now})
+		}
 	}
 	for _, x := range r.unique {
 		if x.Def.Deferrable || before != nil && after != nil && sameValues(before, after, x.Def.Reads) {
 			continue
 		}
-		old, now := uniqueValue(ctx, x, before), uniqueValue(ctx, x, after)
-		note(x.Def.OID, old, now, x.Def.IsExclusion() || old == unknownValue || now == unknownValue)
+		old, now := valueUse{constraint: x.Def.OID, releases: true}, valueUse{constraint: x.Def.OID}
+		old.value, old.keys = uniqueValue(ctx, x, before)
+		now.value, now.keys = uniqueValue(ctx, x, after)
+		if !x.Def.IsExclusion() {
+			old.keys, now.keys = nil, nil
+		}
+		list = append(list, old, now)
 	}
-	return list
+	return slices.DeleteFunc(list, func(u valueUse) bool { return u.value == "" })
 }
 
 // storageKey returns the ID of a row, or "" if the row is nil.
@@ -129,8 +130,12 @@ func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowC
 	for _, u := range uses {
 		key := appendSized(appendUint32(at.appendStep(nil), u.constraint), u.value)
 		// The takers of a value precede its releasers.
-		key = append(appendUint64(append(key, boolByte(u.releases)), at.seq), boolByte(u.inexact))
-		if err := add(ctx, s.values, key, nil); err != nil {
+		key = append(appendUint64(append(key, boolByte(u.releases)), at.seq), boolByte(u.value == unknownValue))
+		var keys []byte
+		if u.keys != nil {
+			keys = datum.AppendTuple(appendUint32(nil, c.listed), u.keys)
+		}
+		if err := add(ctx, s.values, key, keys); err != nil {
 			return err
 		}
 	}
@@ -148,8 +153,8 @@ func boolByte(b bool) byte {
 const valueSuffix = 1 + 8 + 1
 
 // finish is called after the last add with a timestamp.
-func (s *stepOrderer) finish(ctx context.Context, relationOf func(rowChange) *relation) error {
-	if err := s.markConflicts(ctx); err != nil {
+func (s *stepOrderer) finish(ctx context.Context, relationOf func(listed uint32) *relation) error {
+	if err := s.markConflicts(ctx, relationOf); err != nil {
 		return err
 	}
 	var marks stepMarks
@@ -163,7 +168,7 @@ func (s *stepOrderer) finish(ctx context.Context, relationOf func(rowChange) *re
 		default:
 			c, own := decodeChange(value), marks
 			marks = stepMarks{}
-			return s.place(ctx, relationOf(c), at, own, c)
+			return s.place(ctx, relationOf(c.listed), at, own, c)
 		}
 		return nil
 	})
@@ -191,12 +196,21 @@ func (s *stepOrderer) place(ctx context.Context, r *relation, at listPlace, mark
 	return s.emit(ctx, at, marks.moved.turn, c)
 }
 
+// maxTakers bounds the changes of a step that are compared with each releaser of an exclusion constraint's guard.
+const maxTakers = 256
+
+// taker is a change that takes a value.
+type taker struct {
+	seq  uint64
+	keys []datum.Datum
+}
+
 // markConflicts marks the changes that must leave their places.
-func (s *stepOrderer) markConflicts(ctx context.Context) error {
+func (s *stepOrderer) markConflicts(ctx context.Context, relationOf func(listed uint32) *relation) error {
 	var value []byte
-	var takers []uint64 // two of the changes that take the value
+	var takers []taker // of the value; at most one more than maxTakers
 	g := &stepGraph{held: s.held}
-	err := s.values.Drain(ctx, func(key, _ []byte) error {
+	err := s.values.Drain(ctx, func(key, encodedKeys []byte) (err error) {
 		at, end := decodePlace(key), len(key)-valueSuffix
 		if !bytes.Equal(key[:end], value) {
 			if len(value) == 0 || !bytes.Equal(key[:stepKeyBytes], value[:stepKeyBytes]) {
@@ -206,17 +220,23 @@ func (s *stepOrderer) markConflicts(ctx context.Context) error {
 			}
 			value, takers = append(value[:0], key[:end]...), takers[:0]
 		}
-		releases, inexact := key[end] == 1, key[len(key)-1] == 1
+		var exclusion *globalindex.Exclusion
+		var keys []datum.Datum
+		if len(encodedKeys) > 0 {
+			exclusion = relationOf(binary.BigEndian.Uint32(encodedKeys)).exclusions[object.OID(binary.BigEndian.Uint32(key[stepKeyBytes:]))]
+			if keys, err = datum.DecodeTuple(bytes.Clone(encodedKeys[4:]), nil); err != nil {
+				return err
+			}
+		}
+		releases, unknown := key[end] == 1, key[len(key)-1] == 1
 		switch {
 		case !releases:
-			takers = append(takers[:min(len(takers), 1)], at.seq)
-		case !slices.ContainsFunc(takers, func(seq uint64) bool { return seq != at.seq }):
-		case inexact || len(takers) > 1:
+			takers = append(takers[:min(len(takers), maxTakers)], taker{at.seq, keys})
+			return nil
+		case len(takers) > maxTakers, unknown && slices.ContainsFunc(takers, func(t taker) bool { return t.seq != at.seq }):
 			return g.split(ctx, at.seq)
-		default:
-			return g.addEdge(ctx, takers[0], at.seq)
 		}
-		return nil
+		return g.addEdges(ctx, takers, at.seq, keys, exclusion)
 	})
 	if err != nil {
 		return err
@@ -256,6 +276,25 @@ func (g *stepGraph) mark(ctx context.Context, seq uint64, kind byte, value []byt
 
 func (g *stepGraph) split(ctx context.Context, seq uint64) error {
 	return g.mark(ctx, seq, splitMark, nil)
+}
+
+// addEdges adds an edge to a releaser from each other change that collides with its old row. exclusion is nil for a unique value.
+func (g *stepGraph) addEdges(ctx context.Context, takers []taker, releaser uint64, keys []datum.Datum, exclusion *globalindex.Exclusion) (err error) {
+	var env expr.Env
+	env.Interrupt = ctx
+	for _, t := range takers {
+		collides := t.seq != releaser
+		if collides && exclusion != nil {
+			collides, err = exclusion.Conflict(&env, t.keys, keys)
+		}
+		if collides && err == nil {
+			err = g.addEdge(ctx, t.seq, releaser)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addEdge adds an edge. If there are too many, no change moves, and each releaser that comes too late is split.

@@ -56,6 +56,7 @@ func testStatementOrder(t *testing.T, d *databases) {
 	checkCases(t, d, `CREATE TABLE u (id int PRIMARY KEY, code int UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2), (3, 3);
 		CREATE FUNCTION twice(n int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS 'BEGIN RETURN 2 * n; END';
 		CREATE TABLE f (id int PRIMARY KEY, n int); CREATE UNIQUE INDEX ON f (twice(n)); INSERT INTO f VALUES (1, 1), (2, 2);
+		CREATE TABLE slot (id int PRIMARY KEY, hours int4range, EXCLUDE USING gist (hours WITH &&)); INSERT INTO slot VALUES (1, '[0,2)'), (2, '[2,4)');
 		CREATE TABLE keyless (n int);
 		CREATE TABLE room (id int PRIMARY KEY) WITH (placement = 'hash', 'placement.group' = 'id'); INSERT INTO room VALUES (1), (2);
 		CREATE TABLE chair (id int PRIMARY KEY, room int NOT NULL REFERENCES room) WITH ('placement.follow' = 'chair_room_fkey')`, [][2]string{
@@ -67,6 +68,9 @@ func testStatementOrder(t *testing.T, d *databases) {
 		{"UPDATE u SET id = 3 - id WHERE id < 3", "delete u K(1,<n>); update u K(2,<n>) N(1,3); insert u N(2,2)"},
 		{"UPDATE f SET n = 3 WHERE id = 1; UPDATE f SET n = 1 WHERE id = 2", "update f N(1,3); update f N(2,1)"},
 		{"UPDATE f SET n = n + 2", "delete f K(1,<n>); delete f K(2,<n>); insert f N(1,5); insert f N(2,3)"},
+		{"UPDATE slot SET hours = int4range(lower(hours) + 10, upper(hours) + 10)", "update slot N(1,[10,12)); update slot N(2,[12,14))"},
+		{"UPDATE slot SET hours = int4range(lower(hours) + 1, upper(hours) + 1)", "update slot N(2,[13,15)); update slot N(1,[11,13))"},
+		{"UPDATE slot SET hours = int4range(24 - lower(hours), 26 - lower(hours))", "delete slot K(1,<n>); update slot N(2,[11,13)); insert slot N(1,[13,15))"},
 		{"INSERT INTO keyless VALUES (1); UPDATE keyless SET n = 2", "insert keyless N(1); update keyless O(1) N(2)"},
 		{"INSERT INTO chair VALUES (1, 1)", "insert chair N(1,1)"},
 		{"MOVE u WHERE true TO PARTITION 3", ""},
@@ -154,6 +158,29 @@ func awaitWaiter(t *testing.T, conn *pgconn.PgConn) {
 	poll.Equal(t, "a session waits for a lock", "1", func() (string, error) {
 		return try(t, conn, "SELECT count(*) FROM pg_stat_activity WHERE wait_event_type = 'Lock'")
 	})
+}
+
+// testLongChain passes each unique value to the previous row, in a chain that is too long to be sorted.
+func testLongChain(t *testing.T, d *databases) {
+	const rows = 66000
+	run(t, d.ssmr, fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, %d); CREATE PUBLICATION p FOR TABLE t", rows))
+	read := slotReader(t, d)
+	run(t, d.ssmr, "UPDATE t SET id = id + 1")
+	present := make(map[string]bool)
+	for id := 1; id <= rows; id++ {
+		present[fmt.Sprint(id)] = true
+	}
+	for _, m := range regexp.MustCompile(`([KN])\((\d+)\)`).FindAllStringSubmatch(read(), -1) {
+		if takes := m[1] == "N"; present[m[2]] == takes {
+			t.Fatalf("the stream has %s while the presence of that key is %t", m[0], takes)
+		}
+		present[m[2]] = !present[m[2]]
+	}
+	for id := 1; id <= rows+1; id++ {
+		if present[fmt.Sprint(id)] != (id > 1) {
+			t.Fatalf("the presence of key %d is wrong in the end", id)
+		}
+	}
 }
 
 // testLargeRows changes rows of nearly the maximum size. The old and the new one together exceed it.
