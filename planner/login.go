@@ -104,7 +104,7 @@ func (s *Session) logIn(ctx context.Context) error {
 	if err := s.findDatabase(ctx, s.conn.Database); err != nil {
 		return err
 	}
-	if c := s.catalog.Current().DefaultCollation(); c.Tag != "" && !c.ICU {
+	if c := s.catalog.Current().DefaultCollation().Effective(); c.Tag != "" && !c.ICU {
 		s.settings.Values.SetInitial("lc_collate", c.Locale)
 	}
 	if s.conn.Reserved && !role.Superuser {

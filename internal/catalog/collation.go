@@ -3,17 +3,31 @@ package catalog
 import (
 	"strings"
 	"sync"
+
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 )
 
 // Collation is the definition of a collation, or the locale of a database. It never changes.
 type Collation struct {
-	// ICU is true if the collation was declared with the provider icu rather than libc. It affects only the catalogs.
+	// ICU is true if the collation was declared with the provider icu rather than libc. See Effective.
 	ICU bool `json:"icu,omitempty"`
 	// Locale is the locale as it was declared.
 	Locale string `json:"locale"`
-	// Tag is the result of collatefn.ParseLocale for Locale. It is empty if the collation orders by bytes.
+	// Tag is the result of collatefn.ParseLocale for Locale, or of collatefn.LibcTag. It is empty if the collation orders by bytes.
 	Tag string `json:"tag,omitempty"`
 }
+
+// Effective returns c as users should see it. A locale of libc from before format.LibcCollations has the order of ICU, and a dump
+// must say so.
+func (c Collation) Effective() Collation {
+	if c.ICU || c.Tag == "" || collatefn.IsLibc(c.Tag) {
+		return c
+	}
+	return Collation{ICU: true, Locale: c.Tag, Tag: c.Tag}
+}
+
+// SameCollation reports whether two stored names refer to the same predefined collation.
+func SameCollation(a, b string) bool { return collatefn.NameOf(a) == collatefn.NameOf(b) }
 
 // NamedCollation is a collation of schema pg_catalog.
 type NamedCollation struct {
@@ -41,7 +55,8 @@ var LocaleCollations = sync.OnceValue(func() []NamedCollation {
 			list, last = append(list, icu(language)), language
 		}
 		name := language + "_" + region
-		libc := Collation{Locale: name + ".utf8", Tag: tag}
+		libcTag, _ := collatefn.LibcTag(tag) // a reference to an unsupported one is rejected
+		libc := Collation{Locale: name + ".utf8", Tag: libcTag}
 		list = append(list, icu(tag), NamedCollation{name, libc}, NamedCollation{libc.Locale, libc})
 	}
 	return list

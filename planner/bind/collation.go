@@ -6,9 +6,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -25,8 +27,8 @@ const (
 	indeterminateCollation = "42P22"
 )
 
-// CollationRef identifies a predefined collation by its name, or another one by its OID. The zero value is the default
-// collation of the database.
+// CollationRef identifies a predefined collation by its stored name (see collatefn.NameOf), or another one by its OID. The zero
+// value is the default collation of the database.
 type CollationRef struct {
 	Name string
 	OID  object.OID
@@ -40,7 +42,7 @@ func (c CollationRef) In(snap *catalog.Snapshot) catalog.Collation {
 	if c.Name == "" {
 		return snap.DefaultCollation()
 	}
-	predefined, _ := catalog.PredefinedCollation(c.Name)
+	predefined, _ := catalog.PredefinedCollation(collatefn.NameOf(c.Name))
 	return predefined
 }
 
@@ -48,7 +50,21 @@ func (c CollationRef) name(snap *catalog.Snapshot) string {
 	if d := snap.Definitions.Get(c.OID); d != nil {
 		return d.Name
 	}
-	return cmp.Or(c.Name, "default")
+	return cmp.Or(collatefn.NameOf(c.Name), "default")
+}
+
+func (c CollationRef) equals(other CollationRef) bool {
+	return c == other || c.OID == other.OID && catalog.SameCollation(c.Name, other.Name)
+}
+
+// predefinedCollation returns the reference to the collation c of schema pg_catalog.
+func (r *Resolver) predefinedCollation(name string, c catalog.Collation) (CollationRef, error) {
+	tag, _ := collatefn.ParseLocale(c.Locale)
+	if c.ICU || tag == "" || !r.config.Catalog.Cluster.Has(format.LibcCollations) {
+		return CollationRef{Name: name}, nil
+	}
+	_, err := collatefn.LibcTag(tag)
+	return CollationRef{Name: collatefn.LibcReference(name)}, err
 }
 
 // Collation looks up a collation.
@@ -61,8 +77,9 @@ func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
 		case "C", "POSIX", "ucs_basic":
 			return CollationRef{Name: n.Name}, nil
 		}
-		if _, ok := catalog.PredefinedCollation(n.Name); ok {
-			return CollationRef{Name: n.Name}, nil
+		if c, ok := catalog.PredefinedCollation(n.Name); ok {
+			ref, err := r.predefinedCollation(n.Name, c)
+			return ref, At(err, n)
 		}
 	}
 	if n.Schema != "" {
@@ -187,7 +204,7 @@ func (c *collationBinder) combine(a, b *derivation) *derivation {
 			return a
 		}
 		return b
-	case a.conflict != nil || a.collation == b.collation && b.conflict == nil:
+	case a.conflict != nil || a.collation.equals(b.collation) && b.conflict == nil:
 		return a
 	case b.conflict != nil:
 		return b
@@ -392,7 +409,7 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {
-		x, err = expr.NewCollateClause(x, ref.name(snap), uint32(ref.OID))
+		x, err = expr.NewCollateClause(x, cmp.Or(ref.Name, ref.name(snap)), uint32(ref.OID))
 	}
 	return x, At(err, e)
 }

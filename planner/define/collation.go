@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -29,7 +30,7 @@ func (b *binder) setCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 }
 
 // collationOf returns the collation that the locale options select, or nil if they name no locale.
-func collationOf(l ast.Locale) (*catalog.Collation, error) {
+func (b *binder) collationOf(l ast.Locale) (*catalog.Collation, error) {
 	c, locale := &catalog.Collation{}, cmp.Or(l.Collate, l.Locale)
 	switch {
 	case l.Provider == nil || strings.EqualFold(*l.Provider, "libc"):
@@ -47,6 +48,9 @@ func collationOf(l ast.Locale) (*catalog.Collation, error) {
 	var err error
 	c.Locale = *locale
 	c.Tag, err = collatefn.ParseLocale(c.Locale)
+	if err == nil && !c.ICU && b.Config.Catalog.Cluster.Has(format.LibcCollations) {
+		c.Tag, err = collatefn.LibcTag(c.Tag)
+	}
 	return c, err
 }
 
@@ -77,7 +81,7 @@ const maxLocale = 128
 
 // databaseCollation returns the collation of a new database, or nil if it orders by bytes.
 func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
-	c, err := collationOf(l)
+	c, err := b.collationOf(l)
 	if err != nil || c == nil || c.Tag == "" {
 		return nil, err
 	}
@@ -119,7 +123,7 @@ func (b *binder) newCollation(s *ast.CreateCollation) (*catalog.Collation, error
 		c := ref.In(b.Config.Catalog)
 		return &c, nil
 	}
-	c, err := collationOf(s.Locale)
+	c, err := b.collationOf(s.Locale)
 	if err == nil && c == nil {
 		missing := "lc_collate"
 		if s.Locale.Provider != nil && strings.EqualFold(*s.Locale.Provider, "icu") {

@@ -92,9 +92,9 @@ func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherite
 	if d := b.Config.Catalog.Definitions.Get(template); d != nil {
 		inherited = d.Collation
 	}
-	wanted, err := collationOf(l)
+	wanted, err := b.collationOf(l)
 	if has := cmp.Or(inherited, &catalog.Collation{Locale: "C"}); err == nil && wanted != nil && wanted.Tag != has.Tag {
-		return nil, pgerror.New(pgerror.InvalidParameterValue, "new collation (%s) is incompatible with the collation of the template database (%s)", wanted.Locale, has.Locale).
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "new collation (%s) is incompatible with the collation of the template database (%s)", wanted.Locale, has.Effective().Locale).
 			WithHint("Omit the locale, or specify TEMPLATE template0.")
 	}
 	return inherited, err

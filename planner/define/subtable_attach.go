@@ -133,7 +133,7 @@ func sameColumnType(a, b *catalog.Column) bool {
 }
 
 func sameCollation(a, b *catalog.Column) bool {
-	return a.Collation == b.Collation && a.UserCollation == b.UserCollation
+	return catalog.SameCollation(a.Collation, b.Collation) && a.UserCollation == b.UserCollation
 }
 
 // constrainInherited applies the constraints of def to the inherited column i. A default replaces the parent's.

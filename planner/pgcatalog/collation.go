@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 )
 
 const (
@@ -75,7 +76,8 @@ func (r *rowEmitter) emitCollation(d *catalog.Definition, owner object.RoleID) b
 	r.set("collnamespace", integer(d.Schema))
 	r.set("collowner", integer(owner))
 	r.set("collisdeterministic", yes)
-	if locale := text(d.Collation.Locale); d.Collation.ICU {
+	c := d.Collation.Effective()
+	if locale := text(c.Locale); c.ICU {
 		r.set("collprovider", text("i"))
 		r.set("collencoding", integer(-1))
 		r.set("colliculocale", locale)
@@ -106,7 +108,7 @@ func declaredCollation(c *catalog.Column) uint32 {
 	if c.Collation == "" {
 		return uint32(c.UserCollation)
 	}
-	return collationNamed(c.Collation)
+	return collationNamed(collatefn.NameOf(c.Collation))
 }
 
 // keyCollation returns the OID of the collation in the COLLATE clause of an index key, or 0 if it has no clause.

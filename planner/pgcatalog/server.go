@@ -100,7 +100,8 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 	r.set("datcollate", text("C"))
 	r.set("datctype", text("C"))
 	if d != nil && d.Collation != nil {
-		if locale := text(d.Collation.Locale); d.Collation.ICU {
+		c := d.Collation.Effective()
+		if locale := text(c.Locale); c.ICU {
 			r.set("datlocprovider", text("i"))
 			r.set("daticulocale", locale)
 		} else {

@@ -107,7 +107,7 @@ func Implements(parent *catalog.Table, x *catalog.Index, sub *catalog.Table, y *
 	}
 	sameKey := func(a, b catalog.IndexKey) bool {
 		sameOrder := a.Operators == b.Operators && a.Descending == b.Descending && a.NullsFirst == b.NullsFirst &&
-			a.Collation == b.Collation && a.UserCollation == b.UserCollation
+			catalog.SameCollation(a.Collation, b.Collation) && a.UserCollation == b.UserCollation
 		return sameOrder && sameExpr(a.Value, b.Value) && (a.Column < 0 || columns[a.Column] == b.Column)
 	}
 	sameKind := x.Method == y.Method && x.Unique == y.Unique && !y.IsExclusion() && x.NullsNotDistinct == y.NullsNotDistinct &&

@@ -105,7 +105,7 @@ func (p *printer) collation(c *Call) {
 		p.expr(c.Args[0])
 		return
 	}
-	name := QuoteIdent(arg.Value.Text())
+	name := QuoteIdent(collatefn.NameOf(arg.Value.Text()))
 	if c.Fn.ID == collatefn.UserClauseOID {
 		name = datum.TextOf(arg.Value, datum.RegCollation, &datum.Format{Names: p.names})
 	}

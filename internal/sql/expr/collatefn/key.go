@@ -56,10 +56,28 @@ const (
 	keyEnd = " "
 )
 
-// collator holds the state for computing one sort key at a time.
-type collator struct {
+// weigher holds the state for computing one sort key at a time.
+type weigher interface {
+	// weights returns bytes whose order is that of the strings. They are valid until the next call.
+	weights(s string) []byte
+}
+
+func newWeigher(locale string) weigher {
+	if tag, isLibc := strings.CutSuffix(locale, libcSuffix); isLibc {
+		rules, _ := libcRulesOf(tag)
+		return newLibcCollator(rules)
+	}
+	return &icuCollator{Collator: collate.New(language.Make(locale))}
+}
+
+type icuCollator struct {
 	*collate.Collator
 	buffer collate.Buffer
+}
+
+func (c *icuCollator) weights(s string) []byte {
+	c.buffer.Reset()
+	return c.KeyFromString(&c.buffer, s)
 }
 
 // collators keeps the idle collators of each locale.
@@ -76,9 +94,9 @@ func (c *collators) pool(locale string) *sync.Pool {
 		if len(c.pools) == maxLocales {
 			clear(c.pools)
 		}
-		tag := language.Make(locale)
-		p = &sync.Pool{New: func() any { return &collator{Collator: collate.New(tag)} }}
-		c.pools[strings.Clone(locale)] = p
+		locale := strings.Clone(locale)
+		p = &sync.Pool{New: func() any { return newWeigher(locale) }}
+		c.pools[locale] = p
 	}
 	return p
 }
@@ -108,9 +126,8 @@ func (c *collators) withWeights(env *sqlfn.Env, v, locale datum.Datum, use func(
 		return err
 	}
 	pool := c.pool(locale.Text())
-	one := pool.Get().(*collator)
-	use(one.KeyFromString(&one.buffer, collated))
-	one.buffer.Reset()
+	one := pool.Get().(weigher)
+	use(one.weights(collated))
 	pool.Put(one)
 	return nil
 }

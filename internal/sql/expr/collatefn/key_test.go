@@ -18,13 +18,18 @@ func TestOrder(t *testing.T) {
 	long := strings.Repeat("é", maxCollatedBytes)
 	known := &collators{pools: make(map[string]*sync.Pool)}
 	for locale, want := range map[string][]string{
-		"en_US.UTF-8":     {"", " ", "_a", "-a", "10", "9", "a", "A", "a b", "ab", "Äpfel", "apple", "Apple", long + "B", long + "a", "Émile", "fig", "Zoo"},
-		"sv":              {"apple", "Zoo", "Åke", "Äpfel", "öl"},
-		"de-u-co-phonebk": {"Mudra", "Müller", "Muffler"},
-		"en-u-kn":         {"A2", "a9", "a10", "a100"},
-		"es":              {"nz", "ña", "o"},
+		"en_US.UTF-8":        {"", " ", "_a", "-a", "10", "9", "a", "A", "a b", "ab", "Äpfel", "apple", "Apple", long + "B", long + "a", "Émile", "fig", "Zoo"},
+		"en-US" + libcSuffix: {"", " ", "-", "_", "$", "10", "1-a", "1a", "9", "-a", "_a", "a", "a-", "A", "Dean", "de la Cruz", "Delgado", "Émile", "usera", "user_b"},
+		"sv":                 {"apple", "Zoo", "Åke", "Äpfel", "öl"},
+		"de-u-co-phonebk":    {"Mudra", "Müller", "Muffler"},
+		"en-u-kn":            {"A2", "a9", "a10", "a100"},
+		"es":                 {"nz", "ña", "o"},
 	} {
-		tag, err := ParseLocale(locale)
+		name, isLibc := strings.CutSuffix(locale, libcSuffix)
+		tag, err := ParseLocale(name)
+		if isLibc {
+			tag, err = LibcTag(tag)
+		}
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +55,8 @@ func TestArbitraryStrings(t *testing.T) {
 	const seed = 1
 	rnd, known := rand.New(rand.NewPCG(seed, seed)), &collators{pools: make(map[string]*sync.Pool)}
 	alphabet := []rune("0019٠٩０ -aAchCHlLåßǆ·\u0301\u0308\u0323\u0f71\u0f72\u0fb2\u200d\ufdfa\uffffเกः가ᄀー中😀\U0010ffff")
-	for _, locale := range []string{"und", "cs", "da", "hu", "ja", "ko", "th", "zh", "fr-CA", "en-u-kn-true", "de-u-co-phonebk-kc-true-ks-level1"} {
+	for _, locale := range []string{"und", "cs", "da", "hu", "ja", "ko", "th", "zh", "fr-CA", "en-u-kn-true", "de-u-co-phonebk-kc-true-ks-level1",
+		"en-US" + libcSuffix, "cs-CZ" + libcSuffix, "es-ES" + libcSuffix, "fr-CA" + libcSuffix} {
 		for range 2000 {
 			runes := make([]rune, rnd.IntN(40))
 			from := rnd.IntN(len(alphabet))
@@ -70,7 +76,7 @@ func TestArbitraryStrings(t *testing.T) {
 func TestParseLocale(t *testing.T) {
 	for locale, want := range map[string]string{
 		"C": "", "C.UTF-8": "", "POSIX": "", "de_AT.utf8": "de-AT", "": "und", "en-u-kn": "en-u-kn-true",
-		"not a locale": pgerror.InvalidParameterValue, "de_DE.ISO-8859-1": pgerror.InvalidParameterValue,
+		"not a locale": pgerror.InvalidParameterValue, "en-US-x-libc": pgerror.InvalidParameterValue, "de_DE.ISO-8859-1": pgerror.InvalidParameterValue,
 		"en-u-ka-shifted": pgerror.FeatureNotSupported, "de@collation=phonebook": pgerror.FeatureNotSupported,
 	} {
 		got, err := ParseLocale(locale)

@@ -14,7 +14,7 @@ import (
 var supportedOptions = []string{"co", "kb", "kc", "kn", "ks"}
 
 // ParseLocale converts a locale of the C library, such as en_US.UTF-8, or of ICU, such as de-u-co-phonebk, to the
-// language tag that collation_key takes. The result is empty for a locale that orders by bytes.
+// language tag under which collation_key has ICU's order. The result is empty for a locale that orders by bytes. See also LibcTag.
 func ParseLocale(locale string) (string, error) {
 	name, encoding, _ := strings.Cut(locale, ".")
 	switch {
@@ -26,7 +26,7 @@ func ParseLocale(locale string) (string, error) {
 		return "", pgerror.NotSupported("locale %q", locale).WithHint("Write the options as a language tag, such as en-u-kn-true.")
 	}
 	tag, err := language.Parse(name)
-	if err != nil || encoding != "" && !strings.EqualFold(strings.ReplaceAll(encoding, "-", ""), "utf8") {
+	if err != nil || IsLibc(tag.String()) || encoding != "" && !strings.EqualFold(strings.ReplaceAll(encoding, "-", ""), "utf8") {
 		return "", pgerror.New(pgerror.InvalidParameterValue, "invalid locale name: \"%s\"", locale)
 	}
 	if options, ok := tag.Extension('u'); ok {

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -73,11 +75,39 @@ func TestVersionPinsKeys(t *testing.T) {
 	}
 }
 
+// libcDigests is like keyDigests, for the locales of libc.
+var libcDigests = map[string]string{
+	"1-23-15.0.0-15.0.0": "4f8ba3084c646459c794969ac06674eefcf836e01170ee520c579cc854f21b85",
+}
+
+// TestVersionPinsLibcKeys covers the first two planes in the common order, and the alphabets in the other locales.
+func TestVersionPinsLibcKeys(t *testing.T) {
+	known, digest := &collators{pools: make(map[string]*sync.Pool)}, sha256.New()
+	add := func(name string, end rune) {
+		if !strings.Contains(name, "-") {
+			name += "-XX"
+		}
+		for r := rune(1); r < end; r += 4 {
+			digest.Write(storedKey(t, known, string([]rune{r, r + 1, r + 2, r + 3, '1', '-', 'a'}), name+libcSuffix))
+		}
+		digest.Write(storedKey(t, known, "aa Ch dŽ LJ nj dh gj ll rr sh th xh zh", name+libcSuffix))
+	}
+	add("en-US", 0x20000)
+	for _, names := range slices.Sorted(maps.Keys(ownOrders)) {
+		for name := range strings.FieldsSeq(names) {
+			add(name, 0x500)
+		}
+	}
+	if got, want := fmt.Sprintf("%x", digest.Sum(nil)), libcDigests[Version()]; got != want {
+		t.Errorf("the keys of version %s have the digest %s, want %q: raise revision, or add the new version to libcDigests", Version(), got, want)
+	}
+}
+
 func TestIndexKeysHaveOrderOfSortKeys(t *testing.T) {
 	const seed = 1
 	rnd, known := rand.New(rand.NewPCG(seed, seed)), &collators{pools: make(map[string]*sync.Pool)}
 	alphabet := []rune("\x01001 -aAásß\u0301\u0323\u200d中😀")
-	for _, locale := range localesWithOptions {
+	for _, locale := range append([]string{"en-US" + libcSuffix, "es-ES" + libcSuffix, "da-DK" + libcSuffix}, localesWithOptions...) {
 		for range 10000 {
 			var texts, keys [2]string
 			for i := range texts {
