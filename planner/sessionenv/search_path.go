@@ -24,7 +24,7 @@ type SearchPath struct {
 	Schemas []object.OID
 	Target  object.OID        // schema for new tables; 0 if there is none
 	names   []string          // schema names, without the implicitly added schemas
-	Key     string            // schemas encoded for plancache.Settings
+	Key     string            // database and schemas, encoded for plancache.Settings
 	source  *pgcatalog.Source // cached by Names.Source; nil until needed
 	// queried is cached by Names.QueriedSource, and queriedFrom is its unfiltered catalog.
 	queried     *pgcatalog.Source
@@ -120,7 +120,11 @@ func newSearchPath(snap *catalog.Snapshot, actor *catalog.Actor, names []string,
 	if own := snap.Schema(temporary); own != nil && !slices.Contains(p.Schemas, own.ID) {
 		p.Schemas = slices.Insert(p.Schemas, 0, own.ID)
 	}
-	key := make([]byte, 0, 4*len(p.Schemas))
+	// The meaning of a collation depends on the database and the format version. The schemas alone may not tell a database from a
+	// dropped one of the same name.
+	key := make([]byte, 0, 4*(len(p.Schemas)+2))
+	key = binary.LittleEndian.AppendUint32(key, uint32(snap.Database))
+	key = binary.LittleEndian.AppendUint32(key, uint32(snap.Cluster.Version))
 	for _, id := range p.Schemas {
 		key = binary.LittleEndian.AppendUint32(key, uint32(id))
 	}

@@ -124,3 +124,19 @@ func testReindexKeepsCurrentCompanion(t *testing.T) {
 	s.exec("REINDEX INDEX CONCURRENTLY x")
 	s.want("SELECT _revision FROM t WHERE id = 9", before)
 }
+
+func TestRecreatedDatabaseHasItsOwnCollation(t *testing.T) {
+	testcluster.Run(t, testRecreatedDatabaseHasItsOwnCollation)
+}
+
+// With an empty search path, no schema tells the cached plans of the two databases apart.
+func testRecreatedDatabaseHasItsOwnCollation(t *testing.T) {
+	s := startNode(t)
+	for locale, want := range map[string]string{"C": "Dean|de Vries|dew", "es_ES.UTF-8": "de Vries|Dean|dew"} {
+		s.exec("CREATE DATABASE d LOCALE '" + locale + "'")
+		d := s.in("d")
+		d.exec("SET search_path = ''")
+		d.want("SELECT string_agg(n, '|' ORDER BY n) FROM unnest(ARRAY['dew', 'Dean', 'de Vries']) n", want)
+		s.exec("DROP DATABASE d WITH (FORCE)")
+	}
+}
