@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -76,10 +77,20 @@ type Archive struct {
 
 // Archives returns the archives that have segments, sorted by their start. backups is the result of List.
 func (d *Destination) Archives(ctx context.Context, backups []Summary) ([]*Archive, error) {
+	return d.archives(ctx, "", backups)
+}
+
+// ArchivesOf is like Archives, but returns only those of one Source.Cluster. They include the archives without a base.
+func (d *Destination) ArchivesOf(ctx context.Context, cluster string, backups []Summary) ([]*Archive, error) {
+	return d.archives(ctx, archivePrefix(cluster), backups)
+}
+
+func (d *Destination) archives(ctx context.Context, idPrefix string, backups []Summary) ([]*Archive, error) {
 	dirs, err := d.archiveDirs(ctx)
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(dirs, func(id string, _ []string) bool { return !strings.HasPrefix(id, idPrefix) })
 	var list []*Archive
 	for _, id := range slices.Sorted(maps.Keys(dirs)) {
 		a := &Archive{ID: id, Bases: slices.DeleteFunc(slices.Clone(backups), func(b Summary) bool { return b.Base.Archive != id })}
@@ -260,17 +271,25 @@ func (d *Destination) neededBases(ctx context.Context, archives []*Archive, star
 	return needed, nil
 }
 
-// pruneSegments removes the segments of a cluster's archives that precede all remaining bases. An archive without a base keeps
-// those after limit, because its first base may be running.
-func (d *Destination) pruneSegments(ctx context.Context, cluster string, archives []*Archive, removed []string, limit hlc.Timestamp) error {
+// mayNeedUnreadableBase reports whether the only base for the start of the retention period may be one of the backups whose manifest
+// cannot be read, for example until its key or its storage class is restored.
+func (a *Archive) mayNeedUnreadableBase(backups []Summary, start hlc.Timestamp) bool {
+	if a.End() < start || len(a.Bases) > 0 && a.Bases[0].Base.Consistent <= start {
+		return false
+	}
+	return slices.ContainsFunc(backups, func(b Summary) bool {
+		return b.Err != nil && !errors.Is(b.Err, ErrIncomplete) && hlc.At(b.Started) >= a.Segments[0].From
+	})
+}
+
+// pruneSegments removes the segments of archives that precede all remaining bases. An archive without a base keeps those after
+// limit, because its first base may be running.
+func (d *Destination) pruneSegments(ctx context.Context, archives []*Archive, removed []string, limit hlc.Timestamp) error {
 	dirs, err := d.archiveDirs(ctx)
 	if err != nil {
 		return err
 	}
 	for _, a := range archives {
-		if !strings.HasPrefix(a.ID, archivePrefix(cluster)) {
-			continue
-		}
 		keep := hlc.Max
 		for _, b := range a.Bases {
 			if !slices.Contains(removed, b.ID) {

@@ -159,6 +159,21 @@ func TestPruneKeepsTheWindow(t *testing.T) {
 	prune(minute(21).Time().Add(48*time.Hour), bases[3:], 3, 2, 0)
 }
 
+// TestPruneKeepsSegmentsOfUnreadableBase checks that the window is whole again after a manifest has become readable again.
+func TestPruneKeepsSegmentsOfUnreadableBase(t *testing.T) {
+	d, dir := openDir(t)
+	writeSegments(t, d, testArchive, 0, 20)
+	first := writeBase(t, d, 1)
+	writeBase(t, d, 18)
+	manifest := filepath.Join(dir, first.ID, manifestName)
+	check(t, os.Rename(manifest, manifest+".away"))
+	pruned := must(d.Prune(t.Context(), wholeCluster.Cluster, 8*time.Minute, minute(20).Time()))
+	check(t, os.Rename(manifest+".away", manifest))
+	if got := readArchives(t, d)[0].Windows(); !slices.Equal(got, []Interval{minutes(2, 20)}) || !slices.Equal(pruned.Unreadable, []string{first.ID}) {
+		t.Errorf("Prune returned %+v and left the windows %v, want %v", pruned, got, minutes(2, 20))
+	}
+}
+
 // TestStoredSegments reads segments that were written with Version 1. They must never be regenerated.
 func TestStoredSegments(t *testing.T) {
 	d := must(Open(URL{path: must(filepath.Abs("testdata/segments1"))}))

@@ -252,6 +252,11 @@ func TestChoosingABackup(t *testing.T) {
 	wantError(t, err, ErrDamaged, database.ID)
 	must(d.Backup(t.Context(), cluster.ID))
 	wantError(t, must(d.List(t.Context()))[1].Err, ErrDamaged, manifestName)
+
+	// Unlike an unfinished backup, one that has lost its manifest is not skipped.
+	check(t, os.Remove(filepath.Join(dir, database.ID, manifestName)))
+	_, err = d.Backup(t.Context(), "")
+	wantError(t, err, ErrDamaged, `"manifest.json" of backup `+database.ID+" is damaged: it is missing")
 }
 
 func TestPrune(t *testing.T) {
@@ -278,10 +283,10 @@ func TestPrune(t *testing.T) {
 		complete(Source{Cluster: "c1", Database: "recent"}, 6*day), complete(Source{Cluster: "c1", Database: "recent"}, day),
 		incomplete(3*day, time.Hour), incomplete(time.Hour, time.Hour),
 	}
-	if removed := must(d.Prune(t.Context(), "c1", 0, now)); !slices.Equal(removed, []string{abandoned}) {
+	if removed := must(d.Prune(t.Context(), "c1", 0, now)).Removed; !slices.Equal(removed, []string{abandoned}) {
 		t.Errorf("without a retention period, removed %v", removed)
 	}
-	if removed := must(d.Prune(t.Context(), "c1", 7*day, now)); !slices.Equal(removed, expired) {
+	if removed := must(d.Prune(t.Context(), "c1", 7*day, now)).Removed; !slices.Equal(removed, expired) {
 		t.Errorf("removed %v, want %v", removed, expired)
 	}
 	if slices.Sort(kept); !slices.Equal(listIDs(t, d), kept) {

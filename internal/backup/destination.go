@@ -48,7 +48,7 @@ func openStore(u URL) (store, error) {
 	case u.IsZero():
 		return nil, errors.New("no backup URL was given")
 	case u.IsLocal():
-		return localStore(u.path), nil
+		return piecedStore{store: localStore(u.path), pieceSize: s3.DefaultMaxFileSize, unlimited: true}, nil
 	}
 	full, err := u.withDefaults(os.Getenv)
 	if err != nil {
@@ -62,7 +62,7 @@ func openStore(u URL) (store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("could not open %s: %w", u, err)
 	}
-	return bucket, nil
+	return piecedStore{store: bucket, pieceSize: bucket.MaxFileSize()}, nil
 }
 
 // Close closes the destination's idle network connections.
@@ -73,12 +73,17 @@ type Summary struct {
 	ID      string
 	Started time.Time
 	// Err is nil if the backup has a valid manifest. Otherwise it wraps ErrIncomplete, ErrDamaged,
-	// ErrKey or ErrVersion, and the remaining fields are zero.
+	// ErrKey, ErrVersion or ErrColdStorage, and the remaining fields are zero.
 	Err error
 	Source
 	Finished         time.Time
 	Size, StoredSize int64
 	Base             Base
+}
+
+// Summary returns the backup's entry in a listing.
+func (m *Manifest) Summary() Summary {
+	return Summary{ID: m.ID, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize(), Base: m.Base()}
 }
 
 // List returns all backups, oldest first. It reads their manifests, but not their files.
@@ -91,8 +96,8 @@ func (d *Destination) List(ctx context.Context) ([]Summary, error) {
 	for i, id := range ids {
 		switch m, err := d.manifest(ctx, id); {
 		case err == nil:
-			list[i] = Summary{ID: id, Started: m.Started, Source: m.Source, Finished: m.Finished, Size: m.Files.Size(), StoredSize: m.Files.StoredSize(), Base: m.Base()}
-		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrKey), errors.Is(err, ErrVersion):
+			list[i] = m.Summary()
+		case errors.Is(err, ErrIncomplete), errors.Is(err, ErrDamaged), errors.Is(err, ErrKey), errors.Is(err, ErrVersion), errors.Is(err, ErrColdStorage):
 			started, _ := parseID(id)
 			list[i] = Summary{ID: id, Started: started, Err: err}
 		default:
@@ -184,7 +189,7 @@ func (d *Destination) manifest(ctx context.Context, id string) (*Manifest, error
 		data, err = io.ReadAll(io.LimitReader(f, maxManifestSize+1))
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("backup %s is %w: file %q is missing", id, ErrIncomplete, manifestName)
+		return nil, d.errNoManifest(ctx, id)
 	} else if err != nil {
 		return nil, storageError("read", id, manifestName, err)
 	}
@@ -194,10 +199,28 @@ func (d *Destination) manifest(ctx context.Context, id string) (*Manifest, error
 	return decodeManifest(id, data)
 }
 
-// remove deletes a backup. The manifest goes first, so that an interruption leaves an incomplete
+// errNoManifest tells a backup that has lost its manifest from one that was never finished.
+func (d *Destination) errNoManifest(ctx context.Context, id string) error {
+	files, err := d.store.Files(ctx, id)
+	if err != nil {
+		return fmt.Errorf("could not list the files of backup %s: %w", id, err)
+	}
+	has := func(name string) bool {
+		return slices.ContainsFunc(files, func(f fs.FileInfo) bool { return f.Name() == name })
+	}
+	if has(finishedName) && !has(manifestName) { // the backup may have finished just now
+		return damagedError(id, manifestName, "it is missing")
+	}
+	return fmt.Errorf("backup %s is %w: file %q is missing", id, ErrIncomplete, manifestName)
+}
+
+// remove deletes a backup. It undoes the last steps of Commit first, so that an interruption leaves an incomplete
 // backup rather than a damaged one.
 func (d *Destination) remove(ctx context.Context, id string) error {
-	err := d.store.Remove(ctx, id, manifestName)
+	err := d.store.Remove(ctx, id, finishedName)
+	if err == nil {
+		err = d.store.Remove(ctx, id, manifestName)
+	}
 	if err == nil {
 		err = d.store.RemoveDir(ctx, id)
 	}

@@ -7,10 +7,14 @@
 //
 //	20260314-020000.000-5f3a9c/started        an empty file, written first
 //	20260314-020000.000-5f3a9c/NAME.zst       one for each file of the backup
-//	20260314-020000.000-5f3a9c/manifest.json  written last
+//	20260314-020000.000-5f3a9c/manifest.json  written after the files
+//	20260314-020000.000-5f3a9c/finished       an empty file, written last
 //
-// A backup is complete if and only if it has a manifest. A writer touches nothing outside its
-// own ID, so a failed backup leaves the others intact.
+// A backup is complete if and only if it has a manifest. If it has only the file "finished", it has lost
+// its manifest and is damaged. A writer touches nothing outside its own ID, so a failed backup leaves the
+// others intact.
+//
+// In S3, a file above 78 GiB continues in NAME.zst.piece2, NAME.zst.piece3 and so on.
 //
 // # Writing
 //
@@ -57,6 +61,6 @@
 // # Errors and credentials
 //
 // Errors name the backup and the file. Use errors.Is with [ErrNotFound], [ErrIncomplete],
-// [ErrDamaged], [ErrKey] and [ErrVersion] to classify them. Any other error comes from the storage or the context.
-// Neither an error nor a printed [URL] contains credentials.
+// [ErrDamaged], [ErrKey], [ErrVersion] and [ErrColdStorage] to classify them. Any other error comes from the
+// storage or the context. Neither an error nor a printed [URL] contains credentials.
 package backup

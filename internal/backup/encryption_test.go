@@ -49,7 +49,7 @@ func TestKeys(t *testing.T) {
 	for d, text := range map[*Destination]string{plain: "needs the parameter KEY_FILE", openEncrypted(dir, other): "another key"} {
 		_, err := d.Latest(t.Context(), nil)
 		wantError(t, err, ErrKey, text)
-		if removed := must(d.Prune(t.Context(), "visible", time.Hour, time.Now().AddDate(1, 0, 0))); len(removed) > 0 {
+		if removed := must(d.Prune(t.Context(), "visible", time.Hour, time.Now().AddDate(1, 0, 0))).Removed; len(removed) > 0 {
 			t.Errorf("without the key, Prune has removed %v", removed)
 		}
 	}

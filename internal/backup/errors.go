@@ -3,12 +3,14 @@ package backup
 import (
 	"errors"
 	"fmt"
+
+	"github.com/ssmr/ssmr/internal/backup/s3"
 )
 
 var (
 	// ErrNotFound means that the destination has no such backup, or that the backup has no such file.
 	ErrNotFound = errors.New("not found")
-	// ErrIncomplete means that a backup has no manifest. It has failed or is still running.
+	// ErrIncomplete means that a backup was never finished. It has failed or is still running.
 	ErrIncomplete = errors.New("incomplete")
 	// ErrDamaged means that a file is missing, or differs from the file that was written.
 	ErrDamaged = errors.New("damaged")
@@ -16,6 +18,8 @@ var (
 	ErrKey = errors.New("wrong key")
 	// ErrVersion means that a manifest has a version that this program cannot read.
 	ErrVersion = errors.New("unsupported format version")
+	// ErrColdStorage means that a file is in an archive storage class of S3, and cannot be read at present.
+	ErrColdStorage = s3.ErrColdStorage
 )
 
 // damagedError returns an ErrDamaged for the stored file with the given name.

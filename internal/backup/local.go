@@ -73,6 +73,8 @@ func (s localStore) Remove(_ context.Context, dir, name string) error {
 
 func (s localStore) RemoveDir(_ context.Context, dir string) error { return os.RemoveAll(s.path(dir)) }
 
+func (localStore) KeepsRemovedFiles() bool { return false }
+
 func (localStore) Close() {}
 
 // localFile is written under a temporary name, and renamed when it is closed.

@@ -29,6 +29,7 @@ const (
 
 	manifestName = "manifest.json"
 	markerName   = "started"
+	finishedName = "finished"
 	fileSuffix   = ".zst"
 	idTimeLayout = "20060102-150405.000"
 )

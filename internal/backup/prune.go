@@ -14,7 +14,17 @@ import (
 // abandonedAfter is how long an incomplete backup must be unchanged before Prune removes it.
 const abandonedAfter = 24 * time.Hour
 
-// Prune removes expired and abandoned backups, and returns their IDs, even if it fails later.
+// Pruned is the result of Prune.
+type Pruned struct {
+	// Removed has the IDs of the backups that were removed.
+	Removed []string
+	// Unreadable has the IDs of the backups that are older than the retention period, but stay because their manifests cannot be read.
+	Unreadable []string
+	// Versioned means that the bucket has kept the removed backups or segments as noncurrent versions.
+	Versioned bool
+}
+
+// Prune removes expired and abandoned backups. Its result is valid even if it fails.
 //
 // A complete backup expires if it is of the given cluster and finished more than retention before now.
 // A retention of 0 means that none expires. Prune always keeps the newest backup of the whole cluster
@@ -25,20 +35,22 @@ const abandonedAfter = 24 * time.Hour
 // segments.
 //
 // An incomplete backup is abandoned if none of its files has changed for a day.
-func (d *Destination) Prune(ctx context.Context, cluster string, retention time.Duration, now time.Time) (removed []string, err error) {
+func (d *Destination) Prune(ctx context.Context, cluster string, retention time.Duration, now time.Time) (p Pruned, err error) {
+	defer func() { p.Versioned = d.store.KeepsRemovedFiles() }()
 	list, err := d.List(ctx)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 	var archives []*Archive
 	if retention > 0 {
-		if archives, err = d.Archives(ctx, list); err != nil {
-			return nil, err
+		if archives, err = d.ArchivesOf(ctx, cluster, list); err != nil {
+			return p, err
 		}
 	}
-	needed, err := d.neededBases(ctx, archives, hlc.At(now.Add(-retention)))
+	start := hlc.At(now.Add(-retention))
+	needed, err := d.neededBases(ctx, archives, start)
 	if err != nil {
-		return nil, err
+		return p, err
 	}
 	superseded := map[Source]bool{}
 	for _, b := range slices.Backward(list) {
@@ -46,6 +58,8 @@ func (d *Destination) Prune(ctx context.Context, cluster string, retention time.
 		switch {
 		case errors.Is(b.Err, ErrIncomplete):
 			remove, err = d.isAbandoned(ctx, b, now)
+		case b.Err != nil && retention > 0 && now.Sub(b.Started) > retention:
+			p.Unreadable = append(p.Unreadable, b.ID)
 		case b.Err != nil || b.Cluster != cluster || retention <= 0:
 		case superseded[b.Source]:
 			remove = now.Sub(b.Finished) > retention && !needed[b.ID]
@@ -54,14 +68,15 @@ func (d *Destination) Prune(ctx context.Context, cluster string, retention time.
 		}
 		if err == nil && remove {
 			if err = d.remove(ctx, b.ID); err == nil {
-				removed = append(removed, b.ID)
+				p.Removed = append(p.Removed, b.ID)
 			}
 		}
 		if err != nil {
-			return removed, err
+			return p, err
 		}
 	}
-	return removed, d.pruneSegments(ctx, cluster, archives, removed, hlc.At(now.Add(-max(retention, abandonedAfter))))
+	archives = slices.DeleteFunc(archives, func(a *Archive) bool { return a.mayNeedUnreadableBase(list, start) })
+	return p, d.pruneSegments(ctx, archives, p.Removed, hlc.At(now.Add(-max(retention, abandonedAfter))))
 }
 
 func (d *Destination) isAbandoned(ctx context.Context, b Summary, now time.Time) (bool, error) {

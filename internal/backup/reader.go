@@ -19,8 +19,7 @@ import (
 type Reader struct {
 	// Manifest must not be modified.
 	Manifest *Manifest
-	// Skipped is the ID of the newest incomplete backup that Latest has skipped, or "". That backup may have been complete until
-	// its manifest was deleted, so tell the user.
+	// Skipped is the ID of the newest incomplete backup that Latest has skipped, or "".
 	Skipped string
 
 	store   store

@@ -46,7 +46,7 @@ func TestS3(t *testing.T) {
 		old := write(t, d, wholeCluster, now.Add(-time.Hour), rows)
 		abandoned := start(t, d, wholeCluster, now.Add(-time.Minute), rows)
 		latest := write(t, d, wholeCluster, now, rows)
-		if removed := must(d.Prune(t.Context(), "c1", time.Hour, now.Add(48*time.Hour))); !slices.Equal(removed, []string{abandoned.ID(), old.ID}) {
+		if removed := must(d.Prune(t.Context(), "c1", time.Hour, now.Add(48*time.Hour))).Removed; !slices.Equal(removed, []string{abandoned.ID(), old.ID}) {
 			t.Errorf("removed %v", removed)
 		}
 		if ids := listIDs(t, d); !slices.Equal(ids, []string{latest.ID}) {

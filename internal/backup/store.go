@@ -21,5 +21,7 @@ type store interface {
 	Remove(ctx context.Context, dir, name string) error
 	// RemoveDir removes a directory with its files, including unfinished ones.
 	RemoveDir(ctx context.Context, dir string) error
+	// KeepsRemovedFiles reports whether the storage has kept a hidden copy of a file that this store has removed.
+	KeepsRemovedFiles() bool
 	Close()
 }

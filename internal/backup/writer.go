@@ -76,8 +76,6 @@ func (w *Writer) put(ctx context.Context, name string, data []byte) error {
 
 // Create adds a file to the backup. A name has up to 100 lower-case letters, digits, dots, hyphens
 // and underscores, and starts with a letter or a digit. ctx applies until the file is closed.
-//
-// In S3, a file can have at most 78 GiB after compression.
 func (w *Writer) Create(ctx context.Context, name string) (*FileWriter, error) {
 	f := newFileWriter(w.ID(), name, w.encoder)
 	f.crashPoints = w.dest.CrashPoints
@@ -139,6 +137,10 @@ func (w *Writer) Commit(ctx context.Context, contents json.RawMessage) (*Manifes
 	}
 	if err := w.put(ctx, manifestName, data); err != nil {
 		return nil, storageError("write", m.ID, manifestName, err)
+	}
+	// The marker follows the manifest, so a marker without a manifest proves a loss. A crash between them leaves a complete backup.
+	if err := w.put(ctx, finishedName, nil); err != nil {
+		return nil, storageError("write", m.ID, finishedName, err)
 	}
 	w.ended = true
 	return decoded, nil

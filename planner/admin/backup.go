@@ -43,7 +43,7 @@ func (s *Statements) Restore(ctx context.Context, st *ast.Restore) (*portals.Sta
 		if s.Tx.Modes.ReadOnly {
 			return backups.Result{}, txnblock.ErrReadOnly(&plan.Plan{Tag: "RESTORE"}, nil)
 		}
-		req := backups.RestoreRequest{URL: st.URL, ID: st.ID, Database: st.Database, NewName: st.NewName}
+		req := backups.RestoreRequest{URL: st.URL, Cluster: st.Cluster, ID: st.ID, Database: st.Database, NewName: st.NewName}
 		if st.AsOf != nil {
 			at, err := parseInstant(*st.AsOf, as.Settings.Format)
 			if err != nil {

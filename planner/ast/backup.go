@@ -8,15 +8,17 @@ type Backup struct {
 	URL      string    // may contain credentials
 }
 
-// Restore is RESTORE [{DATABASE <name> | <group> [OF DATABASE <name>]} [AS <new name>]] FROM '<url>' [BACKUP '<id>'] [AS OF '<time>'].
+// Restore is RESTORE [{DATABASE <name> | <group> [OF DATABASE <name>]} [AS <new name>]] FROM '<url>'
+// [CLUSTER '<id>'] [BACKUP '<id>'] [AS OF '<time>'].
 type Restore struct {
 	Pos
 	Database string    // empty for everything in the backup; with Group, empty for the session's database
 	Group    *GroupKey // nil unless one placement group is restored
 	NewName  string
 	URL      string  // may contain credentials
-	ID       string  // empty for the latest backup
-	AsOf     *string // nil for the instant of the backup
+	Cluster  string  // empty if the clause is absent
+	ID       string  // likewise
+	AsOf     *string // nil if the clause is absent
 }
 
 // GroupKey names one placement group. It is GROUP <name> WHERE <column> = <constant> [AND ...], or SCHEMA <name>.

@@ -153,7 +153,6 @@ func openDestination(text string) (*backup.Destination, backup.URL, error) {
 // clientError converts the error of a statement that has had no effect. The result never asks the session to restart
 // the statement.
 func clientError(ctx context.Context, command string, err error) error {
-	code := pgerror.IOError
 	switch {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
@@ -162,6 +161,14 @@ func clientError(ctx context.Context, command string, err error) error {
 			WithDetail("%v", err).WithHint("The statement did not take effect and can be retried.")
 	case pgerror.As(err) != nil:
 		return err
+	}
+	return storageError(err)
+}
+
+// storageError converts an error of package backup.
+func storageError(err error) *pgerror.Error {
+	code := pgerror.IOError
+	switch {
 	case errors.Is(err, backup.ErrNotFound):
 		code = pgerror.UndefinedFile
 	case errors.Is(err, backup.ErrDamaged), errors.Is(err, backup.ErrIncomplete):
@@ -170,6 +177,8 @@ func clientError(ctx context.Context, command string, err error) error {
 		code = pgerror.InvalidParameterValue
 	case errors.Is(err, backup.ErrVersion):
 		code = pgerror.FeatureNotSupported
+	case errors.Is(err, backup.ErrColdStorage):
+		code = pgerror.ObjectNotInPrerequisiteState
 	case errors.Is(err, syscall.ENOSPC):
 		code = pgerror.DiskFull
 	}

@@ -68,30 +68,45 @@ func (img *image) group(req *GroupRequest, f *datum.Format) (*group, error) {
 	} else if len(g.tables) == 0 {
 		return nil, pgerror.New(pgerror.UndefinedObject, "%s does not exist", req.kind())
 	}
-	namesColumns := func(t *catalog.Table) bool {
-		return !t.Follows() && slices.Equal(slices.Sorted(slices.Values(groupColumns(t))), slices.Sorted(slices.Values(req.Columns)))
+	var keyed *catalog.Table
+	for _, t := range g.tables {
+		if t.Follows() || !slices.Equal(slices.Sorted(slices.Values(groupColumns(t))), slices.Sorted(slices.Values(req.Columns))) {
+			continue
+		}
+		id, label, err := req.keyIn(t, f)
+		switch {
+		case err != nil:
+			return nil, err
+		case keyed == nil:
+			keyed, g.id, g.label = t, id, label
+		case id != g.id: // tables share placement groups by the positions of their columns
+			return nil, pgerror.New(pgerror.AmbiguousColumn, "WHERE clause does not name one %s", req.kind()).
+				WithDetail("Tables %s and %s have these columns in different orders.", img.tableName(keyed), img.tableName(t)).
+				WithHint("Rename the columns of one table, or back up and restore the whole database.")
+		}
 	}
-	at := slices.IndexFunc(g.tables, namesColumns)
-	if at < 0 {
+	if keyed == nil {
 		return nil, pgerror.New(pgerror.InvalidColumnReference, "WHERE clause does not name one %s", req.kind()).
 			WithHint("Compare exactly these columns with constants: %s.", strings.Join(groupColumns(g.tables[0]), ", "))
 	}
-	t := g.tables[at]
+	return g, nil
+}
+
+// keyIn returns the ID and the label of the requested placement group, for a table that has the request's columns.
+func (req *GroupRequest) keyIn(t *catalog.Table, f *datum.Format) (_ object.ID, label string, _ error) {
 	var key []datum.Datum
 	var texts []string
 	for i, name := range groupColumns(t) {
 		typ := t.Columns[t.PrimaryKey[i]].Type.WithMod(-1)
 		value, err := datum.ParseText(req.Values[slices.Index(req.Columns, name)], typ, f)
 		if err != nil {
-			return nil, err
+			return "", "", err
 		}
 		key = append(key, value)
 		texts = append(texts, string(datum.AppendText(nil, value, typ, nil)))
 	}
-	g.label = req.label(texts)
-	var err error
-	g.id, err = plan.PlacementGroupID(t, key)
-	return g, err
+	id, err := plan.PlacementGroupID(t, key)
+	return id, req.label(texts), err
 }
 
 // groupTables returns the value of group.tables.

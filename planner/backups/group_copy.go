@@ -3,9 +3,12 @@ package backups
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -54,20 +57,51 @@ func (b *backupRun) writeGroup(ctx context.Context, w *backup.Writer, img *image
 	return nil
 }
 
-// requestedGroup returns the label of the placement group in a request, or "" if there is none. A new database may receive a
-// group that the session's database lacks. Its key then stays as it was written.
-func (r *restoreRun) requestedGroup(req RestoreRequest) (label string, _ error) {
+// requestedGroup returns the label of the placement group in a request, or "" if no backup of a placement group can match. The label
+// depends on the order and the types of the group's columns. A new database takes these from the latest backup of such a group,
+// because the session's database may lack the tables.
+func (r *restoreRun) requestedGroup(ctx context.Context, dest *backup.Destination, list []backup.Summary, req RestoreRequest) (string, error) {
+	if req.inPlace() {
+		g, err := r.currentGroup(r.deps.Oracle.Catalog(), req.Group)
+		if err != nil {
+			return "", err
+		}
+		return g.label, nil
+	}
 	if req.Group == nil {
 		return "", nil
 	}
-	g, err := r.currentGroup(r.deps.Oracle.Catalog(), req.Group)
-	switch {
-	case err == nil:
-		return g.label, nil
-	case req.inPlace():
+	if req.Group.Name == "" {
+		return req.Group.label(nil), nil
+	}
+	for _, b := range slices.Backward(list) {
+		if strings.HasPrefix(b.Group, req.Group.kind()+" (") && b.Database == req.Database && (req.Cluster == "" || req.Cluster == b.Cluster) {
+			return r.labelIn(ctx, dest, b.ID, req.Group)
+		}
+	}
+	return "", nil
+}
+
+// labelIn returns the label that a placement group has in the catalog of a backup.
+func (r *restoreRun) labelIn(ctx context.Context, dest *backup.Destination, id string, req *GroupRequest) (string, error) {
+	reader, err := dest.Backup(ctx, id)
+	if err != nil {
 		return "", err
 	}
-	return req.Group.label(req.Group.Values), nil
+	if err := checkVersion(reader.Manifest, nil); err != nil {
+		return "", err
+	}
+	held := memory.Reservation{Account: r.session.Settings.Memory}
+	defer held.Release()
+	img, err := readImage(ctx, reader, &held)
+	if err != nil {
+		return "", err
+	}
+	g, err := img.group(req, r.session.Settings.Format)
+	if err != nil {
+		return "", err
+	}
+	return g.label, nil
 }
 
 // describeSource completes a sentence about the state that is being restored.

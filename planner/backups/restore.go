@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -24,10 +22,12 @@ import (
 // RestoreRequest holds the clauses of a RESTORE statement.
 type RestoreRequest struct {
 	URL      string
-	ID       string // empty for the latest backup that contains the data
+	Cluster  string // restricts the choice to the backups of one cluster, unless it is empty
+	ID       string // of a backup, or LatestBackup
 	Database string // empty for everything in the backup
 	NewName  string // empty if the database keeps its name
-	// AsOf is the instant to restore from an archive, or Latest. It is nil for the instant of the backup.
+	// AsOf is the instant to restore from an archive, or Latest. If it is nil, the instant is that of the backup with
+	// the given ID, or else the latest one in the destination.
 	AsOf *hlc.Timestamp
 	// Group selects one placement group of Database. Without NewName, it replaces that group in the session's database.
 	Group *GroupRequest
@@ -107,7 +107,7 @@ type restoreRun struct {
 	held     memory.Reservation
 	source   recordSource
 	reader   *backup.Reader // nil for a template
-	// point and versions are nil without AS OF. versions is also nil after it has filled the excerpt.
+	// point and versions are nil unless archived changes are restored. versions is also nil after it has filled the excerpt.
 	point    *restorePoint
 	versions *rowVersions
 	excerpt  *excerpt // nil unless one placement group is restored
@@ -140,7 +140,7 @@ type restoredTable struct {
 	oids           []object.OID // of the table, followed by its dml.CopiedIndexes
 	directoryTable object.TableID
 	partitions     map[string]partitionMap // by region; see target.partitionMaps
-	versioned      []*versionedTable       // for each of oids; nil without AS OF
+	versioned      []*versionedTable       // for each of oids; nil without archived changes
 }
 
 // open selects the backup, and reads the image of the requested databases.
@@ -149,37 +149,11 @@ func (r *restoreRun) open(ctx context.Context, dest *backup.Destination, req Res
 	if err := r.held.Add(ctx, backup.FileMemory); err != nil {
 		return err
 	}
-	label, err := r.requestedGroup(req)
-	if err != nil {
-		return err
-	}
-	if req.AsOf != nil {
-		err = r.selectPoint(ctx, dest, req)
-	} else {
-		r.reader, err = r.selectBackup(ctx, dest, req, label)
-	}
+	err := r.choose(ctx, dest, req)
 	if err != nil {
 		return err
 	}
 	r.progress.now.ID = r.reader.Manifest.ID
-	if skipped := r.reader.Skipped; skipped != "" {
-		r.session.Settings.Notice(plan.Notice{
-			Code:    pgerror.Warning,
-			Message: fmt.Sprintf("restoring backup %s, because the newer backup %s is incomplete", r.reader.Manifest.ID, skipped),
-			Detail:  "The newer backup has no manifest. It is still running, it was interrupted, or the file was deleted.",
-			Hint:    "If you need the newer backup, cancel the restore and look for a complete copy of it.",
-		})
-	}
-	if req.ID == "" {
-		if err := r.warnAboutOtherClusters(ctx, dest); err != nil {
-			return err
-		}
-	}
-	if req.ID == "" && req.AsOf == nil {
-		if err := r.mentionArchive(ctx, dest); err != nil {
-			return err
-		}
-	}
 	if err := r.deps.Oracle.Refresh(ctx); err != nil {
 		return err
 	}
@@ -253,30 +227,6 @@ func (r *restoreRun) addPartitions(ctx context.Context) error {
 	return nil
 }
 
-// selectBackup opens the requested backup. Without an ID or a database, it prefers the latest backup of a whole
-// cluster to a later one of a single database. It chooses the backup of a placement group only if that has the given label.
-func (r *restoreRun) selectBackup(ctx context.Context, dest *backup.Destination, req RestoreRequest, label string) (*backup.Reader, error) {
-	if req.ID != "" {
-		return dest.Backup(ctx, req.ID)
-	}
-	eligible := func(m *backup.Manifest) bool {
-		return (m.Group == "" || m.Group == label) && r.acceptsCluster(req, m.Cluster)
-	}
-	reader, err := dest.Latest(ctx, func(m *backup.Manifest) bool {
-		return eligible(m) && (m.Database == "" || m.Database == req.Database)
-	})
-	if req.Database == "" && errors.Is(err, backup.ErrNotFound) {
-		return dest.Latest(ctx, eligible)
-	}
-	return reader, err
-}
-
-// acceptsCluster reports whether a backup of the given cluster may be chosen for a request that names no backup. A restore in
-// place never chooses the backup of another cluster.
-func (r *restoreRun) acceptsCluster(req RestoreRequest, cluster string) bool {
-	return cluster == r.cfg.Cluster || !req.inPlace()
-}
-
 // checkDescriptors fails unless the partitions can install the image's tables and their entry tables.
 func (r *restoreRun) checkDescriptors() error {
 	for _, t := range r.img.Tables {
@@ -287,25 +237,6 @@ func (r *restoreRun) checkDescriptors() error {
 		}
 	}
 	return nil
-}
-
-// warnAboutOtherClusters warns if the destination has backups of several clusters. The latest one may then be that of
-// a test cluster with a copy of the configuration.
-func (r *restoreRun) warnAboutOtherClusters(ctx context.Context, dest *backup.Destination) error {
-	list, err := dest.List(ctx)
-	m := r.reader.Manifest
-	for _, b := range slices.Backward(list) {
-		if b.Err == nil && b.Cluster != m.Cluster {
-			r.session.Settings.Notice(plan.Notice{
-				Code:    pgerror.Warning,
-				Message: fmt.Sprintf("restoring backup %s of cluster %q, but the destination also has backups of other clusters", m.ID, m.Cluster),
-				Detail:  fmt.Sprintf("The latest of those is backup %s of cluster %q.", b.ID, b.Cluster),
-				Hint:    "To restore another backup, cancel the restore and specify its ID.",
-			})
-			break
-		}
-	}
-	return err
 }
 
 // selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
@@ -322,11 +253,12 @@ func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest)
 	db := r.img.database(name)
 	if db == nil && r.point != nil {
 		return pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" did not exist at %s", name, backup.FormatTime(r.point.changes.Until)).
-			WithDetail("%s", r.img.describeDatabases()).WithHint("\"ssmr-server backup list\" shows when databases were created and dropped.")
+			WithDetail("%s", r.img.describeDatabases()).
+			WithHint("Choose an earlier time with AS OF, or another cluster with CLUSTER. \"ssmr-server backup list\" shows when databases were dropped.")
 	} else if db == nil {
 		return pgerror.New(pgerror.InvalidCatalogName, "backup %s does not contain database \"%s\"", r.reader.Manifest.ID, name).
 			WithDetail("%s", r.img.describeDatabases()).
-			WithHint("If the database was dropped or renamed, choose an earlier backup. \"ssmr-server backup list\" shows their IDs.")
+			WithHint("If the database was dropped or renamed, choose an earlier backup. \"ssmr-server backup list\" shows their IDs and clusters.")
 	}
 	r.img = r.img.only(db)
 	r.img.dropUnusedRoles()

@@ -15,13 +15,12 @@ import (
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Latest is the value of RestoreRequest.AsOf that stands for the end of the newest window.
+// Latest is the value of RestoreRequest.AsOf that stands for the latest state in the destination.
 const Latest = hlc.Max
 
-// restorePoint is the instant that RESTORE ... AS OF restores, and the files that lead to it from a base backup.
+// restorePoint is an instant in an archive, and the files that lead to it from a base backup.
 type restorePoint struct {
 	// changes is the interval whose changes are applied to the base. It ends at the instant.
 	changes  backup.Interval
@@ -33,31 +32,8 @@ type restorePoint struct {
 	baseRows      map[object.OID]int64 // the base's image.Rows
 }
 
-// selectPoint chooses the base and the segments for a request, and opens the base.
-func (r *restoreRun) selectPoint(ctx context.Context, dest *backup.Destination, req RestoreRequest) error {
-	list, err := dest.List(ctx)
-	if err != nil {
-		return err
-	}
-	if req.ID != "" {
-		named, err := dest.Backup(ctx, req.ID)
-		if err != nil {
-			return err
-		} else if named.Manifest.Base().Archive == "" {
-			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "backup %s is not the base of an archive", req.ID).
-				WithHint("Omit BACKUP, or choose a backup of the whole cluster that was taken while its changes were being archived.")
-		}
-		list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.ID != req.ID })
-	} else { // unreadable backups stay in the list for errOutsideWindows
-		list = slices.DeleteFunc(list, func(b backup.Summary) bool { return b.Err == nil && !r.acceptsCluster(req, b.Cluster) })
-	}
-	at := *req.AsOf
-	if at == Latest {
-		if at, err = latestInstant(ctx, dest, list); err != nil {
-			return err
-		}
-		r.session.Settings.Notice(plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "restoring the state as of " + backup.FormatTime(at)})
-	}
+// selectPoint chooses the base and the segments for an instant, and opens the base. list has backups of one cluster.
+func (r *restoreRun) selectPoint(ctx context.Context, dest *backup.Destination, list []backup.Summary, at hlc.Timestamp) (err error) {
 	// Only the last base of each archive matters, because an earlier one needs all the segments that it does.
 	bases := slices.DeleteFunc(slices.Clone(list), func(b backup.Summary) bool { return b.Base.Archive == "" || b.Base.Consistent > at })
 	slices.SortFunc(bases, func(a, b backup.Summary) int { return cmp.Compare(b.Base.After, a.Base.After) })
@@ -73,16 +49,13 @@ func (r *restoreRun) selectPoint(ctx context.Context, dest *backup.Destination, 
 			usable = append(usable, b)
 		}
 	}
-	if own := slices.DeleteFunc(slices.Clone(usable), func(b backup.Summary) bool { return b.Cluster != r.cfg.Cluster }); len(own) > 0 {
-		usable = own
-	}
 	if len(usable) == 0 {
 		return errOutsideWindows(ctx, dest, list, at)
 	}
 	b := usable[0]
 	if len(usable) > 1 {
 		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "several archives contain %s", backup.FormatTime(at)).
-			WithDetail("One starts from backup %s of cluster %q, and another from backup %s of cluster %q.", b.ID, b.Cluster, usable[1].ID, usable[1].Cluster).
+			WithDetail("One starts from backup %s, and another from backup %s.", b.ID, usable[1].ID).
 			WithHint("Specify the ID of one of these backups.")
 	}
 	r.point = &restorePoint{
@@ -91,40 +64,6 @@ func (r *restoreRun) selectPoint(ctx context.Context, dest *backup.Destination, 
 	}
 	r.reader, err = dest.Backup(ctx, b.ID)
 	return err
-}
-
-// mentionArchive tells a user who restores the latest backup that a later state is available.
-func (r *restoreRun) mentionArchive(ctx context.Context, dest *backup.Destination) error {
-	base := r.reader.Manifest.Base()
-	if base.Archive == "" {
-		return nil
-	}
-	found, err := dest.HasArchive(ctx, base.Archive)
-	if found {
-		r.session.Settings.Notice(plan.Notice{
-			Code: pgerror.Warning, Message: fmt.Sprintf("restoring backup %s without the changes that were archived after it", r.reader.Manifest.ID),
-			Hint: "To include them, cancel the restore and add AS OF 'latest', or --as-of latest.",
-		})
-	}
-	return err
-}
-
-// latestInstant returns the end of the newest window. It fails if later changes follow a gap, because they would be lost silently.
-func latestInstant(ctx context.Context, dest *backup.Destination, list []backup.Summary) (at hlc.Timestamp, err error) {
-	archives, err := dest.Archives(ctx, list)
-	if err != nil {
-		return 0, err
-	}
-	var end hlc.Timestamp
-	for _, a := range archives {
-		if windows := a.Windows(); len(windows) > 0 && a.End() > end {
-			at, end = windows[len(windows)-1].Until, a.End()
-		}
-	}
-	if at == 0 || at < end {
-		return 0, errOutsideWindows(ctx, dest, list, cmp.Or(end, Latest))
-	}
-	return at, nil
 }
 
 // errOutsideWindows explains why no archive contains an instant.
@@ -146,9 +85,9 @@ func errOutsideWindows(ctx context.Context, dest *backup.Destination, list []bac
 			}
 		}
 	}
-	unreadable := slices.IndexFunc(list, func(b backup.Summary) bool { return errors.Is(b.Err, backup.ErrKey) })
+	unreadable := slices.IndexFunc(list, func(b backup.Summary) bool { return b.Err != nil && !errors.Is(b.Err, backup.ErrIncomplete) })
 	switch {
-	case unreadable >= 0 && (len(windows) == 0 || at == Latest): // the missing base may be that backup
+	case unreadable >= 0 && len(windows) == 0: // the missing base may be that backup
 		return list[unreadable].Err
 	case len(windows) == 0 && e.Code != pgerror.DataCorrupted:
 		return pgerror.New(pgerror.UndefinedFile, "the destination has no archive that can be restored").

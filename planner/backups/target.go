@@ -71,11 +71,14 @@ func (t *target) checkDatabases(snap *catalog.Snapshot) error {
 	}
 	now := newImage(snap, t.initialDatabase)
 	for _, db := range now.Databases {
-		filled := slices.ContainsFunc(t.img.Databases, func(d *catalog.Definition) bool { return t.existing(snap, d) == db.OID })
-		if !filled && !t.wholeCluster {
+		filled := slices.IndexFunc(t.img.Databases, func(d *catalog.Definition) bool { return t.existing(snap, d) == db.OID })
+		if filled < 0 && !t.wholeCluster {
 			continue
 		}
 		switch found := now.only(db).anyObject(); {
+		case found == "" && filled >= 0 && sortOrder(db) != sortOrder(t.img.Databases[filled]):
+			return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists with another collation than in the backup", db.Name).
+				WithHint("Drop the database first, or restore it under another name. The initial database of a cluster always has the collation C.")
 		case found == "":
 		case t.wholeCluster:
 			return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot restore a whole cluster because this cluster is not empty").
@@ -87,6 +90,14 @@ func (t *target) checkDatabases(snap *catalog.Snapshot) error {
 		}
 	}
 	return nil
+}
+
+// sortOrder returns the catalog.Collation.Tag of a database. Its indexes and stored expressions depend on it.
+func sortOrder(db *catalog.Definition) string {
+	if db.Collation == nil {
+		return ""
+	}
+	return db.Collation.Tag
 }
 
 // anyObject describes an object in the image that a new database would not have. It returns "" if there is none.

@@ -57,9 +57,13 @@ func (p *parser) restore() (_ *ast.Restore, err error) {
 	if err := p.expectWord("from"); err != nil {
 		return nil, err
 	}
-	if r.URL, err = p.stringLiteral(); err == nil && p.acceptSoftKeyword("backup") {
-		r.ID, err = p.stringLiteral()
+	if r.URL, err = p.stringLiteral(); err != nil {
+		return nil, err
 	}
+	if r.Cluster, err = p.idAfter("cluster"); err != nil {
+		return nil, err
+	}
+	r.ID, err = p.idAfter("backup")
 	if err == nil && p.acceptWord("as") {
 		if !p.acceptWord("of") && !p.acceptSoftKeyword("of") {
 			return nil, p.syntaxError()
@@ -68,6 +72,20 @@ func (p *parser) restore() (_ *ast.Restore, err error) {
 		*r.AsOf, err = p.stringLiteral()
 	}
 	return r, err
+}
+
+// idAfter parses an optional clause that consists of a keyword and a string. It returns "" if the clause is absent. It rejects an
+// empty string, which an unset variable of a script yields, because the statement would otherwise restore something else.
+func (p *parser) idAfter(keyword string) (string, error) {
+	if !p.acceptWord(keyword) && !p.acceptSoftKeyword(keyword) {
+		return "", nil
+	}
+	pos := p.pos()
+	id, err := p.stringLiteral()
+	if err == nil && id == "" {
+		return "", pgerror.New(pgerror.InvalidParameterValue, "the ID of a %s cannot be empty", keyword).At(pos.Position())
+	}
+	return id, err
 }
 
 // groupKey parses an optional GROUP or SCHEMA clause. It returns nil if there is none.

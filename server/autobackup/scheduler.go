@@ -216,14 +216,28 @@ func (s *scheduler) backUp(ctx context.Context, session jobs.Session, due time.T
 			return covered, err
 		}
 	}
-	removed, err := dest.Prune(ctx, s.cluster.ID(), s.cfg.Retention, time.Now())
-	if len(removed) > 0 {
-		s.cfg.Logger.Info("removed expired backups", "url", s.cfg.URL, "backups", removed)
+	s.prune(ctx, dest)
+	return covered, nil
+}
+
+// prune removes expired backups, and reports those that stay.
+func (s *scheduler) prune(ctx context.Context, dest *backup.Destination) {
+	log := s.cfg.Logger.With("url", s.cfg.URL)
+	pruned, err := dest.Prune(ctx, s.cluster.ID(), s.cfg.Retention, time.Now())
+	if len(pruned.Removed) > 0 {
+		log.Info("removed expired backups", "backups", pruned.Removed)
+	}
+	if pruned.Versioned {
+		log.Warn("the bucket has versioning, so it still stores the data of expired backups and changes",
+			"hint", "add a lifecycle rule that expires noncurrent versions")
+	}
+	if len(pruned.Unreadable) > 0 {
+		log.Warn("keeping old backups whose manifests cannot be read", "backups", pruned.Unreadable,
+			"hint", `"ssmr-server backup list" shows the reason; delete them yourself`)
 	}
 	if err != nil && ctx.Err() == nil {
-		s.cfg.Logger.Warn("could not remove expired backups", "url", s.cfg.URL, "error", err)
+		log.Warn("could not remove expired backups", "error", err)
 	}
-	return covered, nil
 }
 
 // wouldHideBackups reports whether the cluster is empty and the latest backup is of another cluster. The operator may be about to

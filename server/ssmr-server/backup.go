@@ -55,15 +55,18 @@ The command runs RESTORE on a node, as a superuser. That node reads the files, s
 the AWS environment variables are those of the node. Ctrl-C cancels the restore. A restore
 that fails or is canceled leaves nothing behind.
 
-With --as-of, it restores an instant from the archive of changes. "ssmr-server backup list"
-shows the restorable window.
+The command restores the latest state in the destination, with all archived changes. It fails
+if a part of that state is missing, or if it would have to guess the cluster. With --backup, it
+restores exactly one backup. With --as-of, it restores an instant from the archive of changes.
+"ssmr-server backup list" shows the backups, their clusters and the restorable window.
 
 ` + backupURLHelp,
 		Example: `ssmr-server restore file:///var/backups/ssmr
 ssmr-server restore s3://backups/ssmr --database shop --as shop_copy
 ssmr-server restore s3://backups/ssmr --database shop --as shop_copy --as-of "2026-03-14 09:26:53+00"`,
 	}
-	id := cmd.Flags().String("backup", "", "`ID` of the backup to restore, instead of the latest")
+	id := cmd.Flags().String("backup", "", "restore the backup with this `ID`, or the newest if the value is latest, without later changes")
+	cluster := cmd.Flags().String("cluster", "", "use only the backups of the cluster with this `ID`")
 	database := cmd.Flags().String("database", "", "restore only the database with this `name`")
 	newName := cmd.Flags().String("as", "", "new `name` for the database; requires --database")
 	asOf := cmd.Flags().String("as-of", "", "restore the state at this `time` from the archive, or its last state if the value is latest")
@@ -73,7 +76,10 @@ ssmr-server restore s3://backups/ssmr --database shop --as shop_copy --as-of "20
 			return usageErrorf(cmd, "--as requires --database")
 		}
 		statement := "RESTORE" + nameClause(" DATABASE", *database) + nameClause(" AS", *newName) + " FROM " + sqlquote.Literal(u.WithCredentials())
-		if *id != "" {
+		if cmd.Flags().Changed("cluster") {
+			statement += " CLUSTER " + sqlquote.Literal(*cluster)
+		}
+		if cmd.Flags().Changed("backup") {
 			statement += " BACKUP " + sqlquote.Literal(*id)
 		}
 		verb := "restored"
@@ -134,6 +140,8 @@ func printBackups(out io.Writer, list []backup.Summary) error {
 			fmt.Fprint(w, "-\t-\t-\t-\tneeds another KEY_FILE\n")
 		case errors.Is(b.Err, backup.ErrVersion):
 			fmt.Fprint(w, "-\t-\t-\t-\tneeds a newer ssmr-server\n")
+		case errors.Is(b.Err, backup.ErrColdStorage):
+			fmt.Fprint(w, "-\t-\t-\t-\tin an archive storage class\n")
 		default:
 			fmt.Fprint(w, "-\t-\t-\t-\tdamaged\n")
 		}
@@ -171,7 +179,7 @@ func verifyBackup(ctx context.Context, cmd *cobra.Command, dest *backup.Destinat
 		return "", err
 	}
 	if r.Skipped != "" {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the newer backup %s is incomplete: it is still running, was interrupted, or has lost its manifest\n", r.Skipped)
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the newer backup %s is incomplete: it is still running, or was interrupted\n", r.Skipped)
 	}
 	files := r.Manifest.Files
 	bar, total := newProgressBar(cmd.ErrOrStderr()), files.Size()

@@ -2,14 +2,15 @@
 // the S3 client library.
 //
 // A [Store] presents the keys PREFIX/DIR/NAME as one level of directories. Files are transferred in
-// parts of 8 MiB. Each request has a timeout and is retried on its own, so a transfer has bounded
-// memory, survives a broken connection, and does not depend on the pace of its caller.
+// parts of 8 MiB. Each request is retried on its own for up to five minutes, so a transfer has bounded
+// memory, survives an outage of the server, and does not depend on the pace of its caller.
 //
 // The credentials need the permissions s3:ListBucket, s3:GetObject and s3:PutObject. Removing files also needs
 // s3:DeleteObject, s3:ListBucketMultipartUploads and s3:AbortMultipartUpload.
 package s3
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -27,14 +28,11 @@ import (
 	"github.com/ssmr/ssmr/internal/security/certs"
 )
 
-const (
-	// requestTimeout limits one request, including its retries.
-	requestTimeout = 5 * time.Minute
-	// maxAttempts limits the attempts of one request.
-	maxAttempts = 10
-	// maxListed limits the number of keys in a listing.
-	maxListed = 200_000
-)
+// maxListed limits the number of keys in a listing.
+const maxListed = 200_000
+
+// ErrColdStorage means that an object is in an archive storage class, such as Glacier, and cannot be read at present.
+var ErrColdStorage = errors.New("it is in an archive storage class, so the bucket must restore the object first")
 
 // Config locates a store.
 type Config struct {
@@ -48,6 +46,8 @@ type Config struct {
 	KeyID, Secret, SessionToken string
 	// CABundle is the path of a PEM file with certificate authorities to trust in addition to the system's, or empty.
 	CABundle string
+	// PartSize is the size of the parts of a transfer in bytes. If it is 0, it is 8 MiB.
+	PartSize int
 }
 
 // Store is a prefix in a bucket. It is safe for concurrent use. A missing file is reported as fs.ErrNotExist.
@@ -55,6 +55,7 @@ type Store struct {
 	cfg       Config
 	client    *minio.Core
 	transport *http.Transport
+	responses *responseWatcher
 	role      *role // nil if the credentials are those in cfg
 }
 
@@ -68,7 +69,8 @@ func New(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{cfg: cfg, transport: transport}
+	cfg.PartSize = cmp.Or(cfg.PartSize, defaultPartSize)
+	s := &Store{cfg: cfg, transport: transport, responses: &responseWatcher{RoundTripper: transport}}
 	keys := credentials.NewStaticV4(cfg.KeyID, cfg.Secret, cfg.SessionToken)
 	if cfg.KeyID == "" {
 		if s.role = findRole(cfg, transport); s.role != nil {
@@ -76,7 +78,7 @@ func New(cfg Config) (*Store, error) {
 		}
 	}
 	s.client, err = minio.NewCore(host, &minio.Options{
-		Creds: keys, Region: cfg.Region, Secure: scheme == "https", Transport: transport, MaxRetries: maxAttempts,
+		Creds: keys, Region: cfg.Region, Secure: scheme == "https", Transport: s.responses, MaxRetries: libraryAttempts,
 	})
 	if err != nil {
 		return nil, err
@@ -112,27 +114,6 @@ func (s *Store) dirKey(dir string) string {
 	return strings.TrimPrefix(path.Join(s.cfg.Prefix, dir)+"/", "/")
 }
 
-// request calls send with a timeout, and translates its error.
-func (s *Store) request(ctx context.Context, send func(context.Context) error) error {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	var err error
-	if s.role != nil {
-		err = s.role.renew(limited)
-	}
-	if err == nil {
-		err = send(limited)
-	}
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return ctx.Err()
-	default:
-		return s.translate(err)
-	}
-}
-
 // translate returns an error that is fit for a log. It does not wrap err, because servers repeat
 // credentials in their error responses.
 func (s *Store) translate(err error) error {
@@ -142,8 +123,11 @@ func (s *Store) translate(err error) error {
 	}
 	text := describe(err)
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		if response.Code == "NoSuchKey" {
+		switch response.Code {
+		case "NoSuchKey":
 			return fs.ErrNotExist
+		case "InvalidObjectState":
+			return ErrColdStorage
 		}
 		text = fmt.Sprintf("%s (%s)", strings.TrimSuffix(text, "."), response.Code)
 		if response.StatusCode == http.StatusForbidden && keys.AccessKeyID == "" {
@@ -176,6 +160,7 @@ func describe(err error) string {
 func (s *Store) list(ctx context.Context, dir string) (entries []fileInfo, err error) {
 	prefix := s.dirKey(dir)
 	err = s.request(ctx, func(ctx context.Context) error {
+		entries = nil
 		for object := range s.client.ListObjectsIter(ctx, s.cfg.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 			if object.Err != nil {
 				return object.Err
@@ -221,6 +206,9 @@ func (s *Store) remove(ctx context.Context, key string) error {
 		return s.client.RemoveObject(ctx, s.cfg.Bucket, key, minio.RemoveObjectOptions{})
 	})
 }
+
+// KeepsRemovedFiles reports whether the bucket has kept a file that this store has removed, because it has versioning.
+func (s *Store) KeepsRemovedFiles() bool { return s.responses.markedDeleted.Load() }
 
 // RemoveDir removes the unfinished uploads and the files of a directory.
 func (s *Store) RemoveDir(ctx context.Context, dir string) error {

@@ -9,19 +9,21 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/minio/minio-go/v7"
-
-	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
 const (
-	partSize = 8 << 20
-	maxParts = 10_000 // the limit of S3
+	defaultPartSize = 8 << 20
+	maxParts        = 10_000 // the limit of S3
+	// DefaultMaxFileSize is the result of Store.MaxFileSize for the default size of parts.
+	DefaultMaxFileSize = maxParts * defaultPartSize
 	// smallFileSize is the size up to which an upload does not allocate a whole part.
 	smallFileSize = 512 << 10
 )
+
+// MaxFileSize returns the size of the largest file that the store can write.
+func (s *Store) MaxFileSize() int64 { return maxParts * int64(s.cfg.PartSize) }
 
 // Create starts a file, which appears atomically when Close succeeds. If ctx is done by then, the
 // file does not appear, and the parts that were already uploaded stay until RemoveDir is called.
@@ -37,14 +39,14 @@ type upload struct {
 	pending []byte
 	id      string // of the multipart upload; empty until the first part is full
 	parts   []minio.CompletePart
+	size    int64 // of parts
 }
 
 func (u *upload) Write(p []byte) (written int, err error) {
+	partSize := u.store.cfg.PartSize
 	for written < len(p) {
-		if len(u.pending) == partSize {
-			if err := u.store.request(u.ctx, u.sendPart); err != nil {
-				return written, err
-			}
+		if len(u.parts) == maxParts {
+			return written, fmt.Errorf("the file is larger than %d bytes", u.store.MaxFileSize())
 		}
 		n := min(len(p)-written, partSize-len(u.pending))
 		if len(u.pending) > 0 && len(u.pending)+n > smallFileSize && cap(u.pending) < partSize { // grow once, instead of in steps
@@ -52,6 +54,11 @@ func (u *upload) Write(p []byte) (written int, err error) {
 		}
 		u.pending = append(u.pending, p[written:written+n]...)
 		written += n
+		if len(u.pending) == partSize {
+			if err := u.store.request(u.ctx, u.sendPart); err != nil {
+				return written, err
+			}
+		}
 	}
 	return written, nil
 }
@@ -64,9 +71,6 @@ func (u *upload) digests() (md5Base64, sha256Hex string) {
 
 func (u *upload) sendPart(ctx context.Context) (err error) {
 	client, bucket := u.store.client, u.store.cfg.Bucket
-	if len(u.parts) == maxParts {
-		return fmt.Errorf("the file is larger than %d GiB", maxParts*partSize>>30)
-	}
 	if u.id == "" {
 		if u.id, err = client.NewMultipartUpload(ctx, bucket, u.key, minio.PutObjectOptions{}); err != nil {
 			return err
@@ -79,7 +83,12 @@ func (u *upload) sendPart(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	u.parts, u.pending = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), u.pending[:0]
+	u.parts = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag})
+	u.size += int64(len(u.pending))
+	u.pending = u.pending[:0]
+	if number == maxParts { // a full file may stay open for long, so release its buffer
+		u.pending = nil
+	}
 	return nil
 }
 
@@ -87,19 +96,38 @@ func (u *upload) Close() error {
 	if err := u.ctx.Err(); err != nil {
 		return err
 	}
+	if u.id == "" {
+		return u.store.request(u.ctx, u.sendWhole)
+	}
+	if len(u.pending) > 0 {
+		if err := u.store.request(u.ctx, u.sendPart); err != nil {
+			return err
+		}
+	}
+	return u.store.request(u.ctx, u.complete)
+}
+
+func (u *upload) sendWhole(ctx context.Context) error {
+	md5Base64, sha256Hex := u.digests()
+	options := minio.PutObjectOptions{DisableContentSha256: true}
+	_, err := u.store.client.PutObject(ctx, u.store.cfg.Bucket, u.key, bytes.NewReader(u.pending), int64(len(u.pending)), md5Base64, sha256Hex, options)
+	return err
+}
+
+// complete joins the parts. If the upload no longer exists, an earlier attempt may have succeeded and lost its response.
+func (u *upload) complete(ctx context.Context) error {
 	client, bucket := u.store.client, u.store.cfg.Bucket
-	return u.store.request(u.ctx, func(ctx context.Context) error {
-		if u.id == "" {
-			md5Base64, sha256Hex := u.digests()
-			_, err := client.PutObject(ctx, bucket, u.key, bytes.NewReader(u.pending), int64(len(u.pending)), md5Base64, sha256Hex, minio.PutObjectOptions{DisableContentSha256: true})
-			return err
-		}
-		if err := u.sendPart(ctx); err != nil {
-			return err
-		}
-		_, err := client.CompleteMultipartUpload(ctx, bucket, u.key, u.id, u.parts, minio.PutObjectOptions{})
+	_, err := client.CompleteMultipartUpload(ctx, bucket, u.key, u.id, u.parts, minio.PutObjectOptions{})
+	if minio.ToErrorResponse(err).Code != "NoSuchUpload" {
 		return err
-	})
+	}
+	switch info, failure := client.StatObject(ctx, bucket, u.key, minio.StatObjectOptions{}); {
+	case failure == nil && info.Size == u.size:
+		return nil
+	case isTransient(failure):
+		return failure
+	}
+	return err
 }
 
 // Open returns the contents of a file. ctx applies to all reads.
@@ -116,7 +144,7 @@ func (s *Store) Open(ctx context.Context, dir, name string) (io.ReadCloser, erro
 	if err != nil {
 		return nil, err
 	}
-	d.buffer = make([]byte, min(d.size, partSize))
+	d.buffer = make([]byte, min(d.size, int64(s.cfg.PartSize)))
 	return io.NopCloser(d), nil
 }
 
@@ -133,6 +161,7 @@ type download struct {
 func (d *download) Read(p []byte) (int, error) {
 	if len(d.unread) == 0 {
 		if d.offset == d.size {
+			d.buffer, d.unread = nil, nil // the caller may open another file before it closes this one
 			return 0, io.EOF
 		}
 		if err := d.store.request(d.ctx, d.receivePart); err != nil {
@@ -144,27 +173,21 @@ func (d *download) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// receivePart retries a response that breaks off. The client library retries only until it has a response.
 func (d *download) receivePart(ctx context.Context) error {
-	part := d.buffer[:min(d.size-d.offset, partSize)]
+	part := d.buffer[:min(d.size-d.offset, int64(len(d.buffer)))]
 	var options minio.GetObjectOptions
 	if err := options.SetRange(d.offset, d.offset+int64(len(part))-1); err != nil {
 		return err
 	}
-	var delay backoff.Exponential
-	for attempt := 1; ; attempt++ {
-		body, _, _, err := d.store.client.GetObject(ctx, d.store.cfg.Bucket, d.key, options)
-		if err != nil {
-			return err
-		}
-		_, err = io.ReadFull(body, part)
-		body.Close()
-		if err == nil {
-			d.offset, d.unread = d.offset+int64(len(part)), part
-			return nil
-		}
-		if attempt == maxAttempts || !backoff.Sleep(ctx, delay.Next(50*time.Millisecond, time.Second)) {
-			return fmt.Errorf("the download was interrupted: %w", err)
-		}
+	body, _, _, err := d.store.client.GetObject(ctx, d.store.cfg.Bucket, d.key, options)
+	if err != nil {
+		return err
 	}
+	defer body.Close()
+	if _, err := io.ReadFull(body, part); err != nil {
+		return fmt.Errorf("%w: %w", errInterrupted, err)
+	}
+	d.offset += int64(len(part))
+	d.unread = part
+	return nil
 }

@@ -234,34 +234,6 @@ func testRestoreWarnsAboutOtherClusters(t *testing.T) {
 	}
 }
 
-func TestRestoreWarnsAboutSkippedBackup(t *testing.T) {
-	testcluster.Run(t, testRestoreWarnsAboutSkippedBackup)
-}
-
-func testRestoreWarnsAboutSkippedBackup(t *testing.T) {
-	dir, notices := t.TempDir(), ""
-	conn := harness.Connect(t, testcluster.Start(t, 1).Nodes[0], func(c *pgx.ConnConfig) {
-		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
-	})
-	for range 3 {
-		query(t, conn, "BACKUP TO 'file://%s'", dir)
-		time.Sleep(time.Second)
-	}
-	manifests, err := filepath.Glob(filepath.Join(dir, "*", "manifest.json"))
-	if len(manifests) != 3 {
-		t.Fatalf("found the manifests %q and the error %v, want three", manifests, err)
-	}
-	for _, lost := range []int{0, 2} {
-		if err := os.Remove(manifests[lost]); err != nil {
-			t.Fatal(err)
-		}
-		query(t, conn, "RESTORE FROM 'file://%s'", dir)
-		if warned := strings.Contains(notices, filepath.Base(filepath.Dir(manifests[lost]))); warned != (lost == 2) {
-			t.Errorf("without the manifest of backup %d of 3, the notices are %q", lost+1, notices)
-		}
-	}
-}
-
 // TestUnstorableColumn checks that a user cannot create a table that no backup could read.
 func TestUnstorableColumn(t *testing.T) { testcluster.Run(t, testUnstorableColumn) }
 

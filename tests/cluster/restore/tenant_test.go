@@ -4,6 +4,7 @@ package restore
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -137,4 +138,72 @@ func TestCrashDuringRestoreInPlace(t *testing.T) {
 			expect(t, conn, "SELECT * FROM ssmr.check_table('task')", "")
 		}
 	})
+}
+
+func TestGroupKeyInAnotherOrder(t *testing.T) { testcluster.Run(t, testGroupKeyInAnotherOrder) }
+
+func testGroupKeyInAnotherOrder(t *testing.T) {
+	n, url := testcluster.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	conn := connect(t, n, "postgres")
+	query(t, conn, "CREATE DATABASE shop")
+	shop := connect(t, n, "shop")
+	query(t, shop, `CREATE TABLE shelf (a int, b int, note text, PRIMARY KEY (a, b)) WITH ('placement.group' = 'a,b');
+		INSERT INTO shelf VALUES (1, 2, 'old'), (2, 1, 'old')`)
+	backUp(t, shop, "BACKUP TO '%s'", url)
+	query(t, shop, "UPDATE shelf SET note = 'new'")
+	backUp(t, shop, "BACKUP GROUP shelf WHERE a = 1 AND b = 2 TO '%s'", url)
+
+	// The session's database lacks the table, so only the backup knows the order and the types of the columns.
+	for i, condition := range []string{"a = 1 AND b = 2", "b = 2 AND a = 1", "a = '01' AND b = 2"} {
+		query(t, conn, "RESTORE GROUP shelf WHERE %s OF DATABASE shop AS copy%d FROM '%s'", condition, i, url)
+		expect(t, connect(t, n, fmt.Sprint("copy", i)), "TABLE shelf", "[1 2 new]")
+	}
+
+	query(t, shop, `CREATE TABLE box (a int, b int, PRIMARY KEY (b, a)) WITH ('placement.group' = 'b,a', 'placement.group_name' = 'shelf')`)
+	expectError(t, shop, "BACKUP GROUP shelf WHERE a = 1 AND b = 2 TO '"+url+"'", "42702", "public.shelf", "public.box")
+	expectError(t, shop, "RESTORE GROUP shelf WHERE a = 1 AND b = 2 FROM '"+url+"'", "42702")
+}
+
+func TestGroupNameStaysUnique(t *testing.T) { testcluster.Run(t, testGroupNameStaysUnique) }
+
+// The backup of a placement group would omit a table that has the same group name, but other placement groups.
+func testGroupNameStaysUnique(t *testing.T) {
+	n, url := testcluster.Start(t, 1).Nodes[0], "file://"+t.TempDir()
+	conn, other := connect(t, n, "postgres"), connect(t, n, "postgres")
+	const options = "('placement.group' = 'id', 'placement.group_name' = 'firms')"
+	create := func(conn *pgx.Conn, table string) {
+		query(t, conn, "CREATE TABLE %[1]s (id int PRIMARY KEY) WITH %[2]s; INSERT INTO %[1]s VALUES (1)", table, options)
+	}
+	expectRows := func(conn *pgx.Conn, want string) {
+		t.Helper()
+		if got := strings.Fields(value(t, conn, "BACKUP GROUP firms WHERE id = 1 TO '%s'", url))[2]; got != want {
+			t.Errorf("the backup of a firm has %s rows, want %s", got, want)
+		}
+	}
+
+	// A transaction and an online rewrite are about to use the name when another table takes it.
+	query(t, conn, "CREATE TABLE staff AS SELECT generate_series(1, 5000) id; ALTER TABLE staff ADD PRIMARY KEY (id)")
+	query(t, other, "BEGIN; LOCK staff IN ACCESS SHARE MODE")
+	create(other, "late")
+	rewriter, rewritten := connect(t, n, "postgres"), make(chan error)
+	go func() {
+		_, err := rewriter.Exec(t.Context(), "ALTER TABLE staff SET "+options)
+		rewritten <- err
+	}()
+	waitFor(t, conn, "SELECT phase FROM ssmr.jobs", "[waiting for transactions]")
+	create(conn, "firm")
+	query(t, conn, "TRUNCATE firm; INSERT INTO firm VALUES (1)") // the table gets a later ID
+	during := backUp(t, conn, "BACKUP TO '%s'", url)
+	expectError(t, other, "COMMIT", "40001")
+	if err := <-rewritten; err != nil {
+		t.Fatal(err)
+	}
+	expectRows(conn, "2")
+
+	for id, rows := range map[string]string{during: "2", backUp(t, conn, "BACKUP TO '%s'", url): "3"} {
+		query(t, conn, "RESTORE DATABASE postgres AS copy%s FROM '%s' BACKUP '%s'", rows, url, id)
+		restored := connect(t, n, "copy"+rows)
+		create(restored, "asset")
+		expectRows(restored, rows)
+	}
 }
