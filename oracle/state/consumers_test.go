@@ -2,6 +2,7 @@ package state
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
 
 // consume executes a request of the holder with the given token, and checks its SQLSTATE.
@@ -188,5 +190,47 @@ func TestCatalogHistory(t *testing.T) {
 	}
 	if capture := g.machine.Capture(); capture.Start != capture.End {
 		t.Errorf("after trimming all deltas, the state is %+v", capture)
+	}
+}
+
+// An ALTER TABLE may be published while a transaction is prepared, whose delta then gets an earlier timestamp. Neither delta may
+// contain the other's object, because the later one would bring back its old value.
+func TestHistoryOfAlterDuringPreparedGrant(t *testing.T) {
+	w, c := newCapturingWorld(t)
+	g := w.group
+	base := g.machine.Table(w.staticID().Table())
+	next := *base
+	next.Columns = append(slices.Clone(base.Columns), catalog.Column{Name: "new", Type: datum.Text})
+	change := catalog.TableChange{Base: catalog.TableRef{ID: base.ID, Version: base.Version}, Table: &next}
+	job := g.apply(&alterTable{Request: RequestID{10}, Change: change})[0].(SchemaChangeResult).Request.Job
+
+	txn := object.TransactionID{Node: "a", Incarnation: 1, Sequence: 1}
+	g.apply(&claimForCatalogTxn{Request: RequestID{11}, Claim: ClaimRequest{Txn: txn, First: true}})
+	granted := *g.machine.Snapshot().Entry(base.OID, catalog.TableClass)
+	granted.ACL = privilege.ACL{{Grantee: privilege.Public, Grantor: granted.Owner, Rights: privilege.Select}}
+	delta := &CatalogDelta{Base: g.machine.Snapshot().Version, Entries: []*catalog.Entry{&granted}}
+	g.apply(&prepareCatalogTxn{Request: RequestID{12}, Preparation: PreparedChanges{Txn: txn, Delta: delta, Decision: 1}})
+	committed := g.clock.Last() + hlc.Tick
+	g.clock.Raise(committed + 10*hlc.Tick)
+	g.apply(&AdvanceJob{Job: job, From: PhaseFence})
+	g.apply(&FinalizeCatalogTxn{Txn: txn, Commit: true, Timestamp: committed})
+
+	describe := func(snap *catalog.Snapshot) string {
+		return fmt.Sprint(describeTables(snap), " ", slices.Equal(snap.Entry(base.OID, catalog.TableClass).ACL, granted.ACL))
+	}
+	snap, err := g.machine.CatalogAt(c.Position, g.clock.Last())
+	if err != nil {
+		t.Fatal(err)
+	}
+	states := []string{describe(snap)}
+	page, err := g.machine.CatalogHistory(c.Position, g.clock.Last())
+	for i := 0; i < len(page.Deltas) && err == nil; i++ {
+		if delta, err = DecodeDelta(page.Deltas[i].Delta); err == nil {
+			snap, err = delta.Apply(snap)
+			states = append(states, describe(snap))
+		}
+	}
+	if want := []string{"t0:iv t1:iv false", "t0:iv t1:iv true", "t0:ivn t1:iv true"}; err != nil || !slices.Equal(states, want) {
+		t.Errorf("the history passes through %q with the error %v, want %q", states, err, want)
 	}
 }
