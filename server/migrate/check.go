@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
 // finding is a problem that Check reports.
@@ -124,7 +122,7 @@ SELECT 'the source', problem, advice, warning FROM pg_database d, LATERAL (VALUE
 	(NOT (pg_has_role(datdba, 'USAGE') AND pg_has_role('pg_signal_backend', 'USAGE')), format('role %I cannot stop the writers', current_user),
 		format('Connect as a superuser, or run "GRANT pg_signal_backend, %s TO %I".', datdba::regrole, current_user), false),
 	(EXISTS (SELECT FROM pg_subscription WHERE subdbid = d.oid AND subenabled AND subname <> 'ssmr_migration'),
-		'it has a subscription, which is neither migrated nor stopped', 'Disable the subscription before the cutover.', true)
+		'it has a subscription, which is not migrated', 'Disable the subscription before the cutover, which fails otherwise.', true)
 ) checks (failed, problem, advice, warning) WHERE failed AND datname = current_database()
 UNION ALL
 SELECT 'LARGE OBJECTS', 'ssmr has no large objects, and the source has ' || count(*),
@@ -276,9 +274,6 @@ func checkMaintain(objects []object) []finding {
 		Advice:  "Run VACUUM, ANALYZE, REINDEX and REFRESH MATERIALIZED VIEW as the owner."}}
 }
 
-// targetLocale selects the locale of a database of ssmr.
-const targetLocale = "SELECT coalesce(daticulocale, datcollate) FROM pg_database WHERE datname = current_database()"
-
 // rewritingIndexesQuery returns the indexes for which ssmr may add a hidden column to the table, and their constraints. Those are
 // the indexes on an expression or with a collation. $1 is true if the database's own collation counts.
 const rewritingIndexesQuery = `WITH found AS (SELECT indexrelid FROM pg_index
@@ -289,11 +284,11 @@ UNION ALL SELECT 'pg_constraint'::regclass::oid, oid FROM pg_constraint JOIN fou
 
 // createRewritingIndexesEarly moves some indexes before the copy. Building one of them afterwards would rewrite every row.
 func (m *Migration) createRewritingIndexesEarly(ctx context.Context, objects []object) error {
-	locale, err := queryValue[string](ctx, m.target, targetLocale)
+	c, err := m.target.collation(ctx)
 	if err != nil {
 		return err
 	}
-	ids, err := queryStructs[catalogID](ctx, m.source, rewritingIndexesQuery, language(locale) != "C")
+	ids, err := queryStructs[catalogID](ctx, m.source, rewritingIndexesQuery, !c.SortsAsBytes)
 	for i, o := range objects {
 		if o.ownsID && slices.Contains(ids, o.id) {
 			objects[i].Phase = creating
@@ -312,28 +307,6 @@ func (m *Migration) checkEncoding(ctx context.Context) ([]finding, error) {
 	return []finding{{Subject: "the source", Warning: true,
 		Problem: fmt.Sprintf("its encoding is %s, but ssmr uses UTF8, so PostgreSQL could not follow ssmr after \"cutover --fail-back\"", encoding),
 		Advice:  "The rows are converted. Make sure that your applications use the client encoding UTF8, and omit --fail-back."}}, nil
-}
-
-func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
-	// The name of the column with the ICU locale depends on PostgreSQL's version.
-	source, err := queryValue[string](ctx, m.source, `SELECT coalesce(to_jsonb(d) ->> 'daticulocale', to_jsonb(d) ->> 'datlocale', datcollate::text)
-		FROM pg_database d WHERE datname = current_database()`)
-	if err != nil {
-		return nil, err
-	}
-	target, err := queryValue[string](ctx, m.target, targetLocale)
-	if err != nil || language(source) == language(target) {
-		return nil, err
-	}
-	return []finding{{Subject: "the target", Warning: true,
-		Problem: fmt.Sprintf("its collation is %s, but the source's is %s, so text sorts differently", target, source),
-		Advice:  fmt.Sprintf("If the order matters, create the target with \"CREATE DATABASE ... LOCALE %s\".", sqlquote.Literal(source))}}, nil
-}
-
-// language reduces the libc and ICU names of a locale to one form.
-func language(locale string) string {
-	name, _, _ := strings.Cut(locale, ".")
-	return strings.NewReplacer("-", "_", "POSIX", "C").Replace(name)
 }
 
 // checkTarget creates the roles and the objects in a transaction that it rolls back. It does not try the dependents of

@@ -86,6 +86,9 @@ func (m *Migration) Finish(ctx context.Context) error {
 	if err := m.unsubscribe(ctx); err != nil {
 		return err
 	}
+	if err := m.dropScratch(ctx); err != nil { // a fail-back may have been killed
+		return err
+	}
 	if m.source.Conn != nil {
 		if err := m.source.unpublish(ctx, m.state.slot); err != nil {
 			return err

@@ -50,10 +50,16 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	if err := m.checkFollowed(ctx, change); err != nil {
 		return err
 	}
+	if err := m.checkNoSubscription(ctx); err != nil {
+		return err
+	}
 	var runAsOwner bool
 	if o.FailBack {
 		if err := m.checkMaySubscribe(ctx); err != nil {
 			return err
+		}
+		if _, err := m.target.dump(ctx, m.cfg.Target); err != nil {
+			return failf("a fail-back could not compare the schemas: %s\nHINT: Put pg_dump of version 15 or later on the PATH.", Describe(err))
 		}
 		if runAsOwner, err = m.chooseApplier(ctx, o.TrustOwners); err != nil {
 			return err
@@ -65,7 +71,7 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 		}
 	}
 	return m.handOver(ctx, handover{
-		from: m.source, to: m.target, objects: objects, next: moved,
+		from: m.source, to: m.target, objects: &objects, next: moved,
 		stateColumn: "reopen_source", reopening: &m.state.reopenSource,
 		prepare: func(ctx context.Context, _ [][2]*table) error {
 			if err := m.unsubscribe(ctx); err != nil || !o.FailBack { // an interrupted cutover may have subscribed
@@ -81,10 +87,24 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 			if err := m.compareSchema(ctx, objects); err != nil || !o.FailBack {
 				return err
 			}
+			if err := m.recordRoles(ctx); err != nil {
+				return err
+			}
 			return m.subscribe(ctx, o.Publisher, runAsOwner, false)
 		},
 		complete: m.completeCutover,
 	})
+}
+
+// checkNoSubscription fails if a subscription writes to the source. It would continue after the source is closed, and the target would
+// never get those rows.
+func (m *Migration) checkNoSubscription(ctx context.Context) error {
+	names, err := queryList[string](ctx, m.source,
+		"SELECT quote_ident(subname) FROM pg_subscription WHERE subenabled AND subname <> $1 AND subdbid = "+thisDatabase+" ORDER BY 1", ownName)
+	if err == nil && len(names) > 0 {
+		return failf("subscription %[1]s would keep writing to the source\nHINT: Run \"ALTER SUBSCRIPTION %[1]s DISABLE\" in PostgreSQL.", names[0])
+	}
+	return err
 }
 
 // drainSource returns when the target has all transactions that the source has committed. It applies them itself if Run
@@ -154,8 +174,8 @@ func (m *Migration) reverseStream(ctx context.Context) error {
 // handover moves the writers from one database to the other. It describes a cutover or a fail-back.
 type handover struct {
 	from, to *database
-	objects  []object
-	next     phase // entering it commits the handover
+	objects  *[]object // has the refreshes of the materialized views once prepare has run
+	next     phase     // entering it commits the handover
 	// stateColumn and reopening hold the statements that reopen from.
 	stateColumn string
 	reopening   *string
@@ -276,7 +296,7 @@ func (m *Migration) stopAndCompare(ctx context.Context, h handover, pairs [][2]*
 	if err != nil {
 		return err
 	}
-	if err := m.refreshViews(ctx, h.to, h.objects); err != nil {
+	if err := m.refreshViews(ctx, h.to, *h.objects); err != nil {
 		return err
 	}
 	began := time.Now()

@@ -14,6 +14,8 @@
 //
 // FailBackAlone reopens the source while the target is down, so the recorded phase stays moved until Salvage runs.
 //
+// FailBack first proves that the source has the target's schema, and its changes of roles since the cutover. See failback_schema.go.
+//
 // # Exactly once
 //
 // Each schema object and each batch of changes commits together with a compare-and-set of the recorded position. After

@@ -40,31 +40,42 @@ const pgClass = 1259
 
 // dumpSchema returns the source's objects in the order of their creation.
 func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
-	args := []string{"--verbose", "--no-password", "--encoding=UTF8", "--no-tablespaces", "--no-blobs", "--no-publications", "--no-subscriptions",
-		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--dbname=" + withoutPasswords(m.cfg.Source)}
-	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, "pg_dump", args...)
-	cmd.Stderr = &stderr
-	cmd.Env = append(os.Environ(), "PGPASSWORD="+m.source.config.Password, "PGAPPNAME="+ownName,
-		"PGOPTIONS=-c standard_conforming_strings=on -c role=none -c TimeZone=UTC -c quote_all_identifiers=off")
-	script, err := cmd.Output()
+	objects, err := m.source.dump(ctx, m.cfg.Source)
 	if err != nil {
-		if err := m.source.Ping(ctx); err != nil {
-			return nil, err
-		}
-		return nil, dumpError{failf("pg_dump failed: %s", strings.TrimSpace(fmt.Sprintf("%v\n%s", err, dumpProgress.ReplaceAll(stderr.Bytes(), nil))))}
+		return nil, err
 	}
-	objects := parseDump(string(script))
 	if err := m.setTables(ctx, objects); err != nil {
 		return nil, err
 	}
 	return m.withoutSkipped(ctx, objects)
 }
 
+// dump returns the objects of the database, which has the given connection string. It omits ssmr's options of placement.
+func (d *database) dump(ctx context.Context, connString string) ([]object, error) {
+	args := []string{"--verbose", "--no-password", "--encoding=UTF8", "--no-tablespaces", "--no-blobs", "--no-publications", "--no-subscriptions",
+		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--dbname=" + withoutPasswords(connString)}
+	options := "-c standard_conforming_strings=on -c role=none -c TimeZone=UTC -c quote_all_identifiers=off"
+	if !d.isSource {
+		options += " -c bytea_output=hex -c ssmr.show_placement=off"
+	}
+	var stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, "pg_dump", args...)
+	cmd.Stderr = &stderr
+	cmd.Env = append(os.Environ(), "PGPASSWORD="+d.config.Password, "PGAPPNAME="+ownName, "PGOPTIONS="+options)
+	script, err := cmd.Output()
+	if err != nil {
+		if err := d.Ping(ctx); err != nil {
+			return nil, err
+		}
+		return nil, dumpError{failf("pg_dump failed: %s", strings.TrimSpace(fmt.Sprintf("%v\n%s", err, dumpProgress.ReplaceAll(stderr.Bytes(), nil))))}
+	}
+	return parseDump(string(script)), nil
+}
+
 // dumpProgress matches the messages of --verbose, which is needed for the IDs of the entries. Errors have a second colon.
 var dumpProgress = regexp.MustCompile(`(?m)^pg_dump: [^:\n]*\n`)
 
-// dumpError is a failure of pg_dump while the source is running.
+// dumpError is a failure of pg_dump while the server is running.
 type dumpError struct{ error }
 
 func (e dumpError) Unwrap() error { return e.error }
@@ -75,9 +86,13 @@ var (
 	keywordValue  = regexp.MustCompile(`(?s)(\w+)\s*=\s*(?:'(?:\\.|[^'\\])*'|(?:\\.|\S)*)`)
 )
 
+func isURL(connString string) bool {
+	return strings.HasPrefix(connString, "postgres://") || strings.HasPrefix(connString, "postgresql://")
+}
+
 // withoutPasswords returns a connection string that may appear in a list of processes.
 func withoutPasswords(connString string) string {
-	if strings.HasPrefix(connString, "postgres://") || strings.HasPrefix(connString, "postgresql://") {
+	if isURL(connString) {
 		return queryPassword.ReplaceAllString(urlPassword.ReplaceAllString(connString, "$1@"), "")
 	}
 	var kept []string
@@ -268,29 +283,36 @@ func (m *Migration) checkFollowed(ctx context.Context, change schemaChange) erro
 
 // difference describes an object that was created, dropped or altered.
 type difference struct {
-	text  string
-	table string // as in object
+	name, table string // as in object
+	// before and after are the statements that define the object. They are empty if it does not exist.
+	before, after string
+}
+
+func (d difference) String() string {
+	switch {
+	case d.before == "":
+		return d.name + " was created"
+	case d.after == "":
+		return d.name + " was dropped"
+	}
+	return d.name + " was altered"
+}
+
+// definitions returns the statements of the objects by their names. It omits the SET that pg_dump puts before the first object that
+// needs it, because that moves between entries.
+func definitions(objects []object) map[string]string {
+	byName := make(map[string]string)
+	for _, o := range objects {
+		byName[o.Name] += trailingSettings.ReplaceAllString(o.SQL, "")
+	}
+	return byName
 }
 
 func compareObjects(stored, current []object) (differences []difference) {
-	// pg_dump puts a SET before the first object that needs it, so it moves between entries.
-	definitions := func(objects []object) map[string]string {
-		byName := make(map[string]string)
-		for _, o := range objects {
-			byName[o.Name] += trailingSettings.ReplaceAllString(o.SQL, "")
-		}
-		return byName
-	}
 	before, after := definitions(stored), definitions(current)
 	for _, o := range slices.Concat(current, stored) {
-		switch was, is := before[o.Name], after[o.Name]; {
-		case was == is:
-		case was == "":
-			differences = append(differences, difference{o.Name + " was created", o.table})
-		case is == "":
-			differences = append(differences, difference{o.Name + " was dropped", o.table})
-		default:
-			differences = append(differences, difference{o.Name + " was altered", o.table})
+		if before[o.Name] != after[o.Name] {
+			differences = append(differences, difference{name: o.Name, table: o.table, before: before[o.Name], after: after[o.Name]})
 		}
 		after[o.Name] = before[o.Name]
 	}

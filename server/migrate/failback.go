@@ -17,8 +17,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 )
 
-// FailBack is Cutover in reverse. It needs a cutover with CutoverOptions.FailBack.
-func (m *Migration) FailBack(ctx context.Context) error {
+// FailBack is Cutover in reverse. It needs a cutover with CutoverOptions.FailBack. It fails if the source lacks a change of
+// the target's schema or roles, unless the name of the object matches one of the accepted patterns, which are as in Config.Skip.
+func (m *Migration) FailBack(ctx context.Context, accepted []string) error {
 	if err := m.open(ctx, commandLock); err != nil && m.source.Conn != nil && m.target.Conn == nil {
 		return failf("%s\nHINT: If ssmr is down, add --without-target to reopen PostgreSQL with the changes that it has received.", Describe(err))
 	} else if err != nil {
@@ -26,6 +27,9 @@ func (m *Migration) FailBack(ctx context.Context) error {
 	}
 	switch {
 	case m.state.phase == returned:
+		if err := m.checkSalvaged(ctx, accepted); err != nil {
+			return err
+		}
 		return m.completeFailBack(ctx)
 	case m.state.phase != moved:
 		return failf("there has been no cutover to fail back from\nHINT: To end a migration before its cutover, use \"ssmr-server migrate abort\".")
@@ -35,22 +39,26 @@ func (m *Migration) FailBack(ctx context.Context) error {
 	if err := m.checkNotLeft(ctx); err != nil {
 		return err
 	}
-	objects, err := m.storedObjects(ctx)
-	if err != nil {
-		return err
-	}
+	var compared schemaComparison
 	return m.handOver(ctx, handover{
-		from: m.target, to: m.source, objects: objects, next: returned,
+		from: m.target, to: m.source, objects: &compared.refreshes, next: returned,
 		stateColumn: "reopen_target", reopening: &m.state.reopenTarget,
-		prepare: func(ctx context.Context, pairs [][2]*table) error {
+		prepare: func(ctx context.Context, pairs [][2]*table) (err error) {
 			if err := m.reverseStream(ctx); err != nil { // the cutover may have been killed after its commit
 				return err
 			}
-			return m.checkSubscribed(ctx, pairs)
+			if err := m.checkSubscribed(ctx, pairs); err != nil {
+				return err
+			}
+			compared, err = m.checkSourceIsComplete(ctx, accepted)
+			return err
 		},
 		drain: m.drainTarget,
 		seal: func(ctx context.Context) error {
-			// An application may have created or dropped a partition before it was stopped.
+			// An application may have changed the schema before it was stopped. A dump does not show that it has replaced a table.
+			if err := m.checkUnchanged(ctx, compared); err != nil {
+				return err
+			}
 			pairs, err := m.comparableTables(ctx, m.target, m.source)
 			if err != nil {
 				return err
@@ -59,6 +67,15 @@ func (m *Migration) FailBack(ctx context.Context) error {
 		},
 		complete: m.completeFailBack,
 	})
+}
+
+// checkSalvaged compares the schemas if FailBackAlone has reopened the source, which it could not do without the target.
+func (m *Migration) checkSalvaged(ctx context.Context, accepted []string) error {
+	left, err := m.hasLeft(ctx)
+	if err == nil && left && m.state.failBack {
+		_, err = m.checkSourceIsComplete(ctx, accepted)
+	}
+	return err
 }
 
 // howToWrite tells the user how to change the source after the cutover has closed it.

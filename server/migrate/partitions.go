@@ -74,7 +74,7 @@ func (m *Migration) findChange(ctx context.Context, stored []object) (c schemaCh
 		if isPartition || isDropped {
 			c.replaced = append(c.replaced, d.table)
 		} else {
-			others = append(others, d.text)
+			others = append(others, d.String())
 		}
 	}
 	if len(others) > 0 {

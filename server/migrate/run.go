@@ -205,11 +205,7 @@ func (m *Migration) createObjects(ctx context.Context, step string, next phase) 
 			return fmt.Errorf("could not create %s: %w", objects[i].Name, err)
 		}
 	}
-	// ssmr completes an index that a transaction has created in the background. The index of a partitioned table stays
-	// invalid for as long as a partition lacks it.
-	if err := await(ctx, func() (bool, error) {
-		return queryValue[bool](ctx, m.target, "SELECT NOT EXISTS (SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid AND relkind = 'i')")
-	}); err != nil {
+	if err := m.target.awaitIndexes(ctx); err != nil {
 		return err
 	}
 	if err := m.enter(ctx, next); err != nil {
@@ -217,4 +213,12 @@ func (m *Migration) createObjects(ctx context.Context, step string, next phase) 
 	}
 	m.observer.Log(done)
 	return nil
+}
+
+// awaitIndexes waits for the indexes that a transaction has created, which ssmr completes in the background. The index of a
+// partitioned table stays invalid for as long as a partition lacks it.
+func (d *database) awaitIndexes(ctx context.Context) error {
+	return await(ctx, func() (bool, error) {
+		return queryValue[bool](ctx, d, "SELECT NOT EXISTS (SELECT FROM pg_index JOIN pg_class c ON c.oid = indexrelid WHERE NOT indisvalid AND relkind = 'i')")
+	})
 }

@@ -18,12 +18,11 @@ var resultSettings = strings.Fields(`array_nulls backslash_quote bytea_output da
 	quote_all_identifiers role row_security search_path session_replication_role standard_conforming_strings statement_timeout
 	timezone timezone_abbreviations transaction_timeout transform_null_equals`)
 
-// localeSettings lists the settings that change only some patterns of to_char. Most servers have them from their operating
-// system, so the target's rejection is only a warning.
+// localeSettings lists the settings that change the results of to_char and to_number.
 var localeSettings = strings.Fields("lc_monetary lc_numeric lc_time")
 
 func changesResults(setting string) bool {
-	return slices.Contains(resultSettings, strings.ToLower(setting))
+	return slices.Contains(slices.Concat(resultSettings, localeSettings), strings.ToLower(setting))
 }
 
 // setting is a default of new sessions.
@@ -54,7 +53,7 @@ func (d *database) defaultSettings(ctx context.Context) (map[string]setting, err
 	}
 	d.defaults = make(map[string]setting)
 	for _, s := range list {
-		if name := strings.ToLower(s.Name); changesResults(name) || slices.Contains(localeSettings, name) {
+		if name := strings.ToLower(s.Name); changesResults(name) {
 			d.defaults[name] = s
 		}
 	}

@@ -105,11 +105,16 @@ func newFailBackCommand(environ []string) *cobra.Command {
 and compare checksums. Then end the subscription and reopen PostgreSQL. If a step fails,
 ssmr is reopened instead. The cutover must have used --fail-back.
 
+The subscription carries only rows. If the schema, a role or a privilege has changed in ssmr
+but not in PostgreSQL, the command names the objects and fails before it stops the writers.
+
 If ssmr is down, --without-target ends the subscription, advances the sequences and reopens
 PostgreSQL. It then lacks the changes that ssmr has not sent; see "migrate salvage".`,
 		Example: "ssmr-server migrate failback\nssmr-server migrate failback --without-target",
 	}
 	alone := cmd.Flags().Bool("without-target", false, "reopen PostgreSQL without connecting to ssmr")
+	accepted := cmd.Flags().StringArray("accept", nil,
+		"go back although the object with this `name`, as the command prints it, differs in PostgreSQL; * matches any text; can be repeated")
 	margin := cmd.Flags().Uint64("sequence-margin", migrate.DefaultSequenceMargin, "with --without-target, the `number` of values that each sequence skips")
 	return withMigration(cmd, environ, migrateFlags{confirm: true, optional: "target"}, func(m *migrate.Migration, ctx context.Context) error {
 		if *alone {
@@ -118,7 +123,7 @@ PostgreSQL. It then lacks the changes that ssmr has not sent; see "migrate salva
 		if cmd.Flags().Changed("sequence-margin") {
 			return usageErrorf(cmd, "--sequence-margin requires --without-target")
 		}
-		return m.FailBack(ctx)
+		return m.FailBack(ctx, *accepted)
 	})
 }
 

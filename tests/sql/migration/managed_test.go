@@ -150,7 +150,8 @@ func returnWithoutTarget(t *testing.T, p pair, cluster *harness.Cluster) {
 	contains(t, string(lines), `"change":"update","table":"public.sale_old","new":{"id":"1","note":"unsent",`,
 		`"change":"delete","table":"public.shelf","old":{"id":"7"}}`,
 		`{"change":"insert","table":"public.sale_2040","new":{"id":"9","note":null,"paid":"2040-06-01 00:00:00+00"}}`)
-	p.Run(0, "failback", "--yes")
+	contains(t, p.Run(1, "failback", "--yes"), "TABLE public.sale_2040: PostgreSQL lacks it", "TABLE public.debt: only PostgreSQL has it")
+	p.Run(0, "failback", "--yes", "--accept", "*sale_2040*", "--accept", "*debt*")
 	p.target.expect("postgres", "SELECT count(*) FROM pg_replication_slots", "0")
 }
 

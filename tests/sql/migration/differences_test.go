@@ -1,0 +1,92 @@
+//go:build integration
+
+package migration
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func testCollation(t *testing.T, p pair) {
+	recreate := func(d db, options string) {
+		db{t, d.address, "postgres"}.run(fmt.Sprintf("DROP DATABASE %[1]s WITH (FORCE); CREATE DATABASE %[1]s TEMPLATE template0 %[2]s", d.name, options))
+	}
+	const icu = "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'"
+	recreate(p.source, icu)
+	p.source.run("CREATE TABLE person (name text PRIMARY KEY); INSERT INTO person VALUES ('adams'), ('Baker'), ('Dean'), ('de Vries'), ('Émile'), ('Young')")
+	for options, name := range map[string]string{"": "C", "LOCALE 'en_US.UTF-8'": "en_US (libc)", "LOCALE_PROVIDER icu ICU_LOCALE 'sv'": "sv (icu)"} {
+		recreate(p.target, options)
+		contains(t, p.Run(1, "run"), "error: COLLATION of the database: the target's is "+name+", but the source's is en-US (icu)", icu)
+		p.source.expectNoReplication()
+	}
+	contains(t, p.Run(0, "check", "--skip", "COLLATION of the database"), "skipping COLLATION of the database")
+	recreate(p.target, icu)
+	p.follow()
+	const ordered = "SELECT name FROM person WHERE name < 'n' ORDER BY name"
+	p.target.expect("postgres", ordered, p.source.run(ordered))
+}
+
+const laterSchema = smallSchema + `; CREATE TABLE note (id int PRIMARY KEY, item int, kind varchar(9) CHECK (kind IN ('a', 'b')));
+	CREATE INDEX by_item ON note (item); CREATE VIEW small AS SELECT * FROM item WHERE n IN (1, 2); GRANT SELECT ON note TO readers;
+	CREATE FUNCTION half(int) RETURNS int LANGUAGE sql RETURN $1 / 2; CREATE MATERIALIZED VIEW old AS SELECT 1 n;
+	CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NEW; END'`
+
+// laterChanges maps the name of an object to a change of it that the subscription does not carry.
+var laterChanges = [][2]string{
+	{"INDEX public.one_n on public.item", "CREATE UNIQUE INDEX one_n ON item (n)"},
+	{"INDEX public.by_item on public.note", "DROP INDEX by_item"},
+	{"TABLE public.item", "ALTER TABLE item ALTER n SET DEFAULT 3"},
+	{"TABLE public.note", "ALTER TABLE note ADD CONSTRAINT positive CHECK (id > 0)"},
+	{"FK CONSTRAINT public.note about", "ALTER TABLE note ADD CONSTRAINT about FOREIGN KEY (item) REFERENCES item"},
+	{"FUNCTION public.fee()", "CREATE FUNCTION fee() RETURNS int LANGUAGE sql RETURN 5"},
+	{"FUNCTION public.half(integer)", "CREATE OR REPLACE FUNCTION half(int) RETURNS int LANGUAGE sql RETURN $1 / 3"},
+	{"ROW SECURITY public.item", "ALTER TABLE item ENABLE ROW LEVEL SECURITY"},
+	{"POLICY public.item few", "CREATE POLICY few ON item USING (n < 5)"},
+	{"TRIGGER public.note kept", "CREATE TRIGGER kept BEFORE INSERT ON note FOR EACH ROW EXECUTE FUNCTION keep()"},
+	{"VIEW public.large", "CREATE VIEW large AS SELECT id FROM item WHERE n > 9"},
+	{"MATERIALIZED VIEW public.total", "CREATE MATERIALIZED VIEW total AS SELECT count(*) AS n FROM item"},
+	{"MATERIALIZED VIEW public.old", "DROP MATERIALIZED VIEW old"},
+	{"SEQUENCE public.ticket", "CREATE SEQUENCE ticket"},
+	{"TYPE public.size", "ALTER TYPE size ADD VALUE 'm'"},
+	{"ACL public.TABLE note", "REVOKE SELECT ON note FROM readers"},
+	{"COMMENT public.TABLE item", "COMMENT ON TABLE item IS 'for sale'"},
+	{"ROLE later_clerk", "RESET ROLE; CREATE ROLE later_clerk LOGIN"},
+	{"MEMBERSHIP of later_clerk in readers", "GRANT readers TO later_clerk"},
+	{"SETTING work_mem of all roles in the database", "ALTER DATABASE later_objects SET work_mem = '9MB'"},
+	{"DATABASE PRIVILEGE TEMPORARY of PUBLIC", "REVOKE TEMPORARY ON DATABASE later_objects FROM PUBLIC"},
+}
+
+// testLaterObjects changes each kind of object after the cutover.
+func testLaterObjects(t *testing.T, p pair) {
+	p.follow()
+	p.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners")
+	script := "SET default_transaction_read_only = off; SET ROLE app;"
+	var errors []string
+	for _, change := range laterChanges {
+		errors = append(errors, "error: "+change[0]+": ")
+		script += change[1] + ";"
+	}
+	p.target.run(script + "ALTER TABLE note SET (placement = 'hash'); INSERT INTO item (n) VALUES (4); SELECT nextval('ticket')")
+	out := p.Run(1, "failback", "--yes")
+	contains(t, out, append(errors, fmt.Sprintf("in %d objects", len(errors)), "In ssmr: n integer DEFAULT 3", "the fail-back did not happen")...)
+	if strings.Contains(out, "closed the target") {
+		t.Errorf("the writers were stopped although the schemas differ:\n%s", out)
+	}
+
+	// A similar change is not enough.
+	p.source.run(strings.Replace(script, "n < 5", "n < 6", 1))
+	respelled := []string{"failback", "--yes", "--accept", "*VIEW public.large", "--accept", "*VIEW public.total", "--accept", "FUNCTION public.half*"}
+	contains(t, p.Run(1, respelled...), "error: POLICY public.item few: its definition differs", "in 1 object\n")
+	contains(t, p.Run(0, append(respelled, "--accept", "POLICY *")...), "accepting the difference in POLICY public.item few")
+	p.source.expect("app", "SELECT n, nextval('ticket') FROM total", "3|2")
+	p.target.expect("postgres", "SELECT count(*) FROM pg_database WHERE datname LIKE '%scratch%'", "0")
+}
+
+func testSubscribedSource(t *testing.T, p pair) {
+	p.source.run("CREATE SUBSCRIPTION feed CONNECTION 'host=127.0.0.1 port=1' PUBLICATION feed WITH (connect = false); ALTER SUBSCRIPTION feed ENABLE")
+	p.follow()
+	contains(t, p.Run(1, "cutover", "--yes"), "ALTER SUBSCRIPTION feed DISABLE")
+	p.source.run("ALTER SUBSCRIPTION feed DISABLE")
+	p.Run(0, "cutover", "--yes")
+}
