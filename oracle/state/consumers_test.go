@@ -208,7 +208,10 @@ func TestHistoryOfAlterDuringPreparedGrant(t *testing.T) {
 	g.apply(&claimForCatalogTxn{Request: RequestID{11}, Claim: ClaimRequest{Txn: txn, First: true}})
 	granted := *g.machine.Snapshot().Entry(base.OID, catalog.TableClass)
 	granted.ACL = privilege.ACL{{Grantee: privilege.Public, Grantor: granted.Owner, Rights: privilege.Select}}
-	delta := &CatalogDelta{Base: g.machine.Snapshot().Version, Entries: []*catalog.Entry{&granted}}
+	granted.Version++
+	private := *g.machine.Snapshot()
+	private.PutEntry(&granted)
+	delta := DiffCatalogs(g.machine.Snapshot(), &private)
 	g.apply(&prepareCatalogTxn{Request: RequestID{12}, Preparation: PreparedChanges{Txn: txn, Delta: delta, Decision: 1}})
 	committed := g.clock.Last() + hlc.Tick
 	g.clock.Raise(committed + 10*hlc.Tick)
