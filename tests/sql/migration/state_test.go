@@ -62,7 +62,7 @@ func testStateGuard(t *testing.T, p pair) {
 	p.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners")
 	p.expectExit(run, 0)
 	expectGuarded(t, p)
-	p.Run(0, "failback", "--yes")
+	p.Run(0, "failback", "--yes", "--accept", "*ACL *") // only the target has the generous defaults
 }
 
 // testOldState removes the guard, which earlier releases did not create, and changes the state before it returns.
