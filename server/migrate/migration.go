@@ -146,6 +146,7 @@ func isTransient(err error) bool {
 }
 
 const (
+	unknownDatabase       = "3D000"
 	objectInUse           = "55006"
 	insufficientPrivilege = "42501"
 )
@@ -222,7 +223,9 @@ func (d *database) dial(ctx context.Context) error {
 		return failf("the connection string of %s is missing", d.label)
 	}
 	conn, err := pgx.ConnectConfig(ctx, d.config)
-	if err != nil {
+	if sqlState(err) == unknownDatabase && !d.isSource {
+		return failf("database %[1]s does not exist in the target\nHINT: Connect to the database postgres in ssmr, and run \"CREATE DATABASE %[1]s\".", d.config.Database)
+	} else if err != nil {
 		return fmt.Errorf("could not connect to %s: %w", d.label, connectCause(err))
 	}
 	d.Conn = conn
