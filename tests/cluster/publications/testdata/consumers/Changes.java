@@ -23,6 +23,7 @@ public class Changes {
   static final Map<Integer, String> tables = new HashMap<>();
   static String slot, sourceUrl, pauseNote;
   static Connection copy;
+  static Connection replication; // the stream does not keep it reachable, and the driver closes a connection that is collected
   static PGReplicationStream stream;
 
   public static void main(String[] args) throws Exception {
@@ -90,16 +91,16 @@ public class Changes {
 
   static void startStream(long from) throws Exception {
     while (stream == null) {
-      Connection c = DriverManager.getConnection(sourceUrl + REPLICATION);
+      replication = DriverManager.getConnection(sourceUrl + REPLICATION);
       try {
-        stream = c.unwrap(PGConnection.class).getReplicationAPI().replicationStream().logical().withSlotName(slot)
+        stream = replication.unwrap(PGConnection.class).getReplicationAPI().replicationStream().logical().withSlotName(slot)
             .withSlotOption("proto_version", 1).withSlotOption("publication_names", "p").withSlotOption("messages", true)
             .withStartPosition(LogSequenceNumber.valueOf(from)).start();
       } catch (SQLException e) {
         if (!"55006".equals(e.getSQLState())) { // the previous process still holds the slot
           throw e;
         }
-        c.close();
+        replication.close();
         Thread.sleep(100);
       }
     }
