@@ -3,20 +3,26 @@ package planner
 import (
 	"context"
 	"runtime/debug"
+	"strconv"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/advisor"
 	"github.com/ssmr/ssmr/planner/counters"
+	"github.com/ssmr/ssmr/planner/define"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/jobs"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/rewrite"
 	"github.com/ssmr/ssmr/planner/sessionenv"
+	"github.com/ssmr/ssmr/planner/settings"
 )
 
 // Jobs returns the node's registry of jobs.
@@ -90,6 +96,30 @@ func (j jobSession) Query(ctx context.Context, sql string) error {
 
 func (j jobSession) Execute(ctx context.Context, p *plan.Plan) error {
 	return j.s.executeUnchecked(ctx, p)
+}
+
+// ConvertDefinition looks up names in the default search path, and then in the schema of the definition.
+func (j jobSession) ConvertDefinition(ctx context.Context, id object.OID, lockTimeout time.Duration) error {
+	s := j.s
+	if err := s.catalog.Refresh(ctx); err != nil {
+		return err
+	}
+	snap := s.catalog.Current()
+	path := settings.ByKey("search_path").Boot
+	if t := snap.TableByOID(id); t != nil {
+		path += ", " + expr.QuoteIdent(snap.SchemaName(t.Schema))
+	} else if d := snap.Definitions.Get(id); d != nil {
+		path += ", " + expr.QuoteIdent(snap.SchemaName(d.Schema))
+	}
+	s.settings.Override("search_path", path)
+	s.settings.Override("lock_timeout", strconv.FormatInt(lockTimeout.Milliseconds(), 10))
+	s.frame.PlanGrowthMemory.Release()
+	snap = s.names.Snapshot() // resolves the search path
+	p, err := define.Convert(ctx, id, s.planner.BindConfig(ctx, &prepared.Statement{}, snap))
+	if p == nil || err != nil {
+		return err
+	}
+	return s.executeUnchecked(ctx, p)
 }
 
 func (j jobSession) Advise(ctx context.Context, advise func(context.Context, advisor.Input) (*advisor.Advice, error), in advisor.Input) (*advisor.Advice, error) {

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -8,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/deparse"
@@ -28,7 +30,7 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 			Database: s.conn.Database, FirstDatabase: s.backend.cfg.Database,
 			Settings: s.settings.List, Cursors: s.portals.ListCursors, Prepared: s.statements.List, LastValue: s.sequences.LastValue,
 			Size: s.cluster.TableSize, Sessions: s.cluster.ListActivity, AdvisoryLocks: s.cluster.ListLocks, LockState: s.cluster.ListContention,
-			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, PolicyText: s.policyText, Placements: s.settings.ShownPlacements,
+			Statistics: s.backend.deps.Executor.Statistics().Peek, Deparse: s.deparse, Placements: s.settings.ShownPlacements,
 			Now: s.backend.deps.Clock.Now, Usage: &s.backend.usage, Access: s.backend.cfg.Access, AvailableLocks: s.cluster.ListAvailableLocks,
 			ReplicationSlots: s.replication.ListSlots, Counters: s.cluster.ReadCounters, Started: datum.Micros(s.backend.started),
 			StatisticsSummary: s.backend.deps.Executor.Statistics().Summary, UnanalyzedChanges: s.cluster.UnanalyzedChanges,
@@ -37,24 +39,25 @@ func (s *Session) newCatalogSource(snap *catalog.Snapshot) *pgcatalog.Source {
 	}
 }
 
-// deparse calls deparse.View and charges the memory to the session.
-func (s *Session) deparse(view *catalog.Table) (string, bool) {
+// deparse implements pgcatalog.Session.Deparse, and charges the memory to the session.
+func (s *Session) deparse(source *pgcatalog.Source, text catalog.StoredText, pretty bool) (string, error) {
 	held := memory.Reservation{Account: s.conn.Memory}
 	defer held.Release()
-	source := s.names.Source()
-	return deparse.View(s.frame.Ctx, view, s.viewConfig(source.Snapshot, &held), source)
+	format := deparse.Text
+	if pretty {
+		format = deparse.Pretty
+	}
+	sql, err := format(s.frame.Ctx, text, s.viewConfig(source.Snapshot, &held), source)
+	if isInvalidDefinition(err) { // it has no meaning to preserve, and its owner needs the text in order to repair it
+		return text.Query(source.Snapshot), nil
+	}
+	return sql, err
 }
 
-// policyText calls bind.PolicyText and charges the memory to the session. A condition that cannot be bound is shown as it was
-// written.
-func (s *Session) policyText(t *catalog.Table, condition *catalog.StoredExpr) *catalog.View {
-	held := memory.Reservation{Account: s.conn.Memory}
-	defer held.Release()
-	text, err := bind.PolicyText(s.frame.Ctx, t, condition, s.viewConfig(s.names.Source().Snapshot, &held))
-	if err != nil {
-		return condition.Source()
-	}
-	return text
+// isInvalidDefinition reports whether err says that a stored text no longer fits the objects that it names.
+func isInvalidDefinition(err error) bool {
+	e := pgerror.As(err)
+	return e != nil && slices.Contains([]string{"0A", "22", "3F", "42", "55"}, e.Code[:2])
 }
 
 // viewColumns calls bind.ViewColumns and charges the memory to the session.

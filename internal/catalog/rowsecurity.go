@@ -34,12 +34,15 @@ type RowSecurityPolicy struct {
 	Dependencies []object.OID `json:"needs,omitempty"`
 }
 
+// Conditions returns those of Using and Check that are set.
+func (p *RowSecurityPolicy) Conditions() []*StoredExpr {
+	return slices.DeleteFunc([]*StoredExpr{p.Using, p.Check}, func(c *StoredExpr) bool { return c == nil })
+}
+
 // Names returns the tables that the Using and Check conditions refer to.
 func (p *RowSecurityPolicy) Names() (list []ReferencedTable) {
-	for _, c := range []*StoredExpr{p.Using, p.Check} {
-		if c != nil {
-			list = append(list, c.Names...)
-		}
+	for _, c := range p.Conditions() {
+		list = append(list, c.Names...)
 	}
 	return list
 }
@@ -49,18 +52,22 @@ func (p *RowSecurityPolicy) Names() (list []ReferencedTable) {
 type StoredExpr struct {
 	Text string `json:"text"`
 	Expr []byte `json:"expr,omitempty"`
-	// Names lists the tables that the condition of a row security policy refers to. It is only set if the condition
-	// contains subqueries. Subqueries cannot be encoded in Expr, so each statement binds Text again. The statement
-	// looks up table names in this list, so that each name refers to the same table as when the policy was created.
+	// The remaining fields replace Text and Expr in a row security condition with subqueries, which Expr cannot encode.
+	// They are like the fields of a View, whose Text is Parts.
 	Names []ReferencedTable `json:"names,omitempty"`
-	// Parts and Uses hold the text of a condition with subqueries, split like View.Text and View.Uses.
-	Parts []string        `json:"parts,omitempty"`
-	Uses  []NameReference `json:"uses,omitempty"`
+	Parts []string          `json:"parts,omitempty"`
+	Uses  []NameReference   `json:"uses,omitempty"`
+	Bound bool              `json:"bound,omitempty"`
 }
 
 // Source returns a condition with subqueries in the form of a View.
 func (c *StoredExpr) Source() *View {
-	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names}
+	return &View{Text: c.Parts, Uses: c.Uses, Names: c.Names, Bound: c.Bound}
+}
+
+// ConditionOf is the inverse of StoredExpr.Source.
+func ConditionOf(v *View) *StoredExpr {
+	return &StoredExpr{Parts: v.Text, Uses: v.Uses, Names: v.Names, Bound: v.Bound}
 }
 
 // ReferencedTable records a table that a StoredExpr or a View refers to. It holds the table's name and column names

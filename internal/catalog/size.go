@@ -120,7 +120,7 @@ func textSize(parts []string, uses []NameReference) (size int) {
 		size += len(part)
 	}
 	for _, u := range uses {
-		size += len(u.Text) + len(u.Function)
+		size += len(u.Text) + len(u.Function) + len(u.Value)
 	}
 	return size
 }
@@ -129,7 +129,7 @@ func textSize(parts []string, uses []NameReference) (size int) {
 func (r *Routine) Size() int {
 	size := len(r.Source)
 	for _, v := range r.Body.Each() {
-		size += len(v.AsWritten())
+		size += len(v.AsStored())
 	}
 	for _, a := range r.Args {
 		size += 16 + len(a.Name) + len(a.Default) + len(a.DefaultExpr)

@@ -30,6 +30,9 @@ type Subtable struct {
 	Parent object.OID `json:"parent"`
 	// Bound is nil if Parent is not divided.
 	Bound *Bound `json:"bound,omitempty"`
+	// Indexes maps the names of the parent's indexes to those of the indexes that are attached to them. It is immutable. It is
+	// nil without Bound, and in a descriptor that predates format.BoundDefinitions; see subtable.AttachedIndexes.
+	Indexes map[string]string `json:"indexes,omitzero"`
 }
 
 // Bound is the FOR VALUES clause of a subtable. Only the fields of one strategy are set, or Default.

@@ -129,6 +129,9 @@ type DefaultExpr struct {
 	Dependencies []object.OID `json:"needs,omitempty"`
 	// HasDomain means that the expression of a generated column has the column's domain, so its value is not checked again.
 	HasDomain bool `json:"hasDomain,omitempty"`
+	// NewSequences lists the sequences that the expression names, but that are created together with it. It maps each literal
+	// to the name in a Column.NewSequence. The oracle replaces the literals by OIDs, and clears the map.
+	NewSequences map[string]string `json:"new_sequences,omitempty"`
 }
 
 // Dependencies returns the objects that the table's collations, column defaults and row security policies

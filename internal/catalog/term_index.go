@@ -7,8 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // term is a property by which Objects finds tables or definitions.
@@ -198,31 +196,16 @@ func (l *termList) addView(v *View) {
 	for i := range v.Names {
 		l.addOIDs(v.Names[i].Table)
 	}
-	for _, u := range v.Uses {
-		l.addOIDs(u.Type, UserTypeOID(datum.Type{OID: uint32(u.Type)}), u.Class, u.Routine, u.Collation)
-	}
+	l.addReferences(v.References())
 }
 
-func (l *termList) addExpr(encoded []byte) {
-	if len(encoded) == 0 {
-		return
-	}
-	root, err := expr.Decode(encoded)
-	if err != nil {
-		return
-	}
-	expr.Walk(root, func(x expr.Expr) bool {
-		l.addOIDs(UserTypeOID(x.Type()))
-		switch x := x.(type) {
-		case *expr.Domain:
-			l.addOIDs(object.OID(x.OID))
-		case *expr.RoutineCall:
-			l.addOIDs(object.OID(x.OID))
-		case *expr.Const:
-			if (x.Typ.Is(datum.RegClass) || x.Typ.Is(datum.RegCollation)) && !x.Value.IsNull() {
-				l.addOIDs(object.OID(x.Value.Int()))
-			}
+func (l *termList) addExpr(encoded []byte) { l.addReferences(ReferencesOf(encoded)) }
+
+func (l *termList) addReferences(list []Reference) {
+	for _, r := range list {
+		l.addOIDs(r.Object())
+		if !r.Implied { // pg_depend looks for the dependents of a row type by its own OID
+			l.addOIDs(object.OID(r.Type.OID))
 		}
-		return true
-	})
+	}
 }

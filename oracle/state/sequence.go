@@ -137,12 +137,23 @@ func (t *applyContext) syncOwnedSequences(old, next *catalog.Table, owner object
 		t.updateExistingSequences(old, next)
 	}
 	next.Columns = slices.Clone(next.Columns)
+	created := map[string]object.OID{}
 	for i := range next.Columns {
 		c := &next.Columns[i]
 		if c.Serial && c.Sequence == 0 {
 			c.Sequence = t.makeSequence(next, i, owner)
 		}
+		if c.NewSequence != nil {
+			created[c.NewSequence.Name] = c.Sequence
+		}
 		c.NewSequence = nil
+	}
+	for i := range next.Columns {
+		if d := next.Columns[i].Default; d != nil && d.NewSequences != nil {
+			bound := *d.WithSequences(func(literal string) object.OID { return created[d.NewSequences[literal]] })
+			bound.NewSequences = nil
+			next.Columns[i].Default = &bound
+		}
 	}
 }
 

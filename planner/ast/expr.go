@@ -42,16 +42,11 @@ type Operator struct {
 	Name   string // "+", "||", "<>" (also for !=), "->>"
 }
 
-// Span holds the positions of the first and the last token of an expression. It is zero if the parser did not make the
-// expression.
-type Span struct{ First, Last int32 }
-
 // Unary is a prefix operator expression, such as -x, @x or ~x. NOT has its own node type, Not.
 type Unary struct {
-	Pos  // the position of the operator
-	Op   Operator
-	X    Expr
-	Span Span // only set for a sign
+	Pos // the position of the operator
+	Op  Operator
+	X   Expr
 }
 
 // Binary is an infix operator expression, including comparisons. AND and OR have their own node types.
@@ -59,7 +54,6 @@ type Binary struct {
 	Pos  // the position of the operator
 	Op   Operator
 	L, R Expr
-	Span Span
 }
 
 // And is a conjunction of two or more operands. a AND b AND c is a single And node.

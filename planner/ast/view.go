@@ -9,10 +9,8 @@ type CreateView struct {
 	Columns     []Ident // nil means the query's column names
 	Options     []Option
 	Query       *Select
-	// Text is the source text of Query, and Offset is the number of characters before it.
-	Text   string
-	Offset int
-	Check  string // the CHECK OPTION: "local", "cascaded", or empty if omitted
+	Text        string // the source text of Query
+	Check       string // the CHECK OPTION: "local", "cascaded", or empty if omitted
 }
 
 // RelationKind is the kind of relation that a statement specifies: TABLE, VIEW or MATERIALIZED VIEW.
@@ -40,10 +38,8 @@ type CreateTableAs struct {
 	Options     []Option
 	Query       *Select
 	Execute     *Execute // set instead of Query for AS EXECUTE
-	// Text and Offset are as in CreateView.
-	Text   string
-	Offset int
-	Empty  bool // WITH NO DATA
+	Text        string   // the source text of Query
+	Empty       bool     // WITH NO DATA
 }
 
 // RefreshView is REFRESH MATERIALIZED VIEW.

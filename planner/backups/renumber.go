@@ -316,7 +316,8 @@ func (n *renumbering) names(tables []catalog.ReferencedTable, uses []catalog.Nam
 	}
 	for i := range uses {
 		uses[i].Class, uses[i].Routine = n.oid(uses[i].Class), n.oid(uses[i].Routine)
-		uses[i].Collation = n.oid(uses[i].Collation)
+		uses[i].Collation, uses[i].Arbiter = n.oid(uses[i].Collation), n.oid(uses[i].Arbiter)
+		n.expr(&uses[i].Value)
 		uses[i].Type = object.OID(n.oids.Type(datum.Type{OID: uint32(uses[i].Type)}).OID)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/checked"
@@ -30,8 +29,9 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 	}
 	if cast := inputFunctionAsCast(e); cast != nil {
-		return b.Expr(cast, p)
+		return b.equivalent(e, cast, p)
 	}
+	written := e
 	e, err := normalizeCall(e)
 	if err != nil {
 		return nil, err
@@ -42,9 +42,6 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 			return nil, err
 		}
 		return nil, undefinedFunctionError(strings.TrimPrefix(e.Schema+"."+e.Name, "."), e, args)
-	}
-	if bundled.OfFunction(e.Name) != "" && !setReturning(e) {
-		b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
 	}
 	switch {
 	case e.Over != nil:
@@ -72,8 +69,8 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if isPopulateRecord(e) {
 		return b.populateRecord(e, p)
 	}
-	if t, ok := functionStyleCastType(e); ok {
-		return castTo(b.literals.String(e.Args[0].(*ast.Literal).Text), t, e, e.Args[0])
+	if cast := functionStyleCast(e); cast != nil {
+		return b.equivalent(written, cast, p)
 	}
 	return b.bindWithArgs(e, p, b.withSequenceClass(e, p), func(x []expr.Expr) (expr.Expr, error) {
 		if e.Name == "pg_typeof" && len(x) == 1 {
@@ -201,18 +198,19 @@ func rewriteVariadic(e *ast.Call) ast.Expr {
 	return nil
 }
 
-// functionStyleCastType recognizes a cast of a string literal that is written as a function call, such as
-// date('2024-02-29'), and returns the target type. The literal is parsed as that type even if a function of the same
-// name exists.
-func functionStyleCastType(e *ast.Call) (datum.Type, bool) {
+// functionStyleCast recognizes a cast of a string literal that is written as a function call, such as date('2024-02-29'). It
+// returns nil for other calls. The literal is parsed as that type even if a function of the same name exists.
+func functionStyleCast(e *ast.Call) *ast.Cast {
 	if len(e.Args) != 1 || e.Schema != "" || e.Name == "char" {
-		return datum.Type{}, false
+		return nil
 	}
 	if l, ok := e.Args[0].(*ast.Literal); !ok || l.Kind != ast.String {
-		return datum.Type{}, false
+		return nil
 	}
-	t, err := datum.ByName(e.Name, nil)
-	return t, err == nil
+	if _, err := datum.ByName(e.Name, nil); err != nil {
+		return nil
+	}
+	return &ast.Cast{Pos: e.Pos, X: e.Args[0], Type: ast.TypeName{Pos: e.Pos, Name: e.Name}}
 }
 
 // rejectAggregateSyntax returns an error if e uses syntax that only aggregates accept: *, DISTINCT, ORDER BY or

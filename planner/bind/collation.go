@@ -93,7 +93,6 @@ func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
 		name := catalog.QualifiedName{Schema: schema, Name: n.Name, Space: catalog.CollationNames}
 		if d := snap.Definition(name); d != nil {
 			r.dependOnDefinition(d)
-			r.stored.noteName(n, catalog.NameReference{Collation: d.OID})
 			return CollationRef{OID: d.OID}, nil
 		}
 		r.searchPathMisses = append(r.searchPathMisses, name)
@@ -405,7 +404,7 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 	}
 	snap := b.config.Catalog
 	b.collations.inputs = &derivation{collation: ref, explicit: true}
-	if p.NoSubqueries == nil && b.bindings == nil { // only a printed definition needs the clause
+	if p.NoSubqueries == nil && !b.names.bindings().isRebinding() { // only a printed definition needs the clause
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {

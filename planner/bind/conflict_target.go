@@ -96,7 +96,8 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		return nil
 	}
 	var err error
-	if p.Arbiters, err = n.binder.optimizer.Arbiters(n.table, columns, values, where); err == nil && p.Arbiters == nil {
+	p.Arbiters, err = n.binder.optimizer.Arbiters(n.table, columns, values, where)
+	if err == nil && p.Arbiters == nil && !n.binder.names.isForDefinition() { // a dump creates a routine before the index, which may also be gone
 		return noArbiter()
 	}
 	return err

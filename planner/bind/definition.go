@@ -3,7 +3,6 @@ package bind
 import (
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -33,47 +32,39 @@ func (b *Binder) omitFromPlan() (done func()) {
 	}
 }
 
-// RowSecurityCondition binds the condition of a new row security policy on t and returns the form to store in the
-// catalog.
-func (b *Binder) RowSecurityCondition(t *catalog.Table, c *ast.Condition) (*catalog.StoredExpr, error) {
+// RowSecurityCondition binds the condition of a new row security policy on t. It returns the encoded expression or, if the
+// condition has subqueries, its bindings.
+func (b *Binder) RowSecurityCondition(t *catalog.Table, condition ast.Expr) ([]byte, *Bindings, error) {
 	defer b.omitFromPlan()() // the subqueries run when the policy is applied, not now
 	n := newRecordingNames(t)
-	x, err := b.security.policyExpr(c.Expr, t, n, b.Exprs.literals)
+	m := b.record(condition, n)
+	x, err := b.security.policyExpr(condition, t, n, b.Exprs.literals)
 	if err != nil {
-		return nil, WithoutPosition(err)
+		return nil, nil, WithoutPosition(err)
 	}
-	out := &catalog.StoredExpr{Text: strings.TrimSpace(c.Text)}
 	if !expr.HasSubquery(x) {
-		out.Expr, err = EncodeStoredExpr(x)
-		return out, err
-	}
-	n = newRecordingNames(t).recordLiterals(b.Config.Catalog)
-	stored := b.views.storedTextFormat()
-	if f := b.Config.Format; f != nil {
-		stored.Now = f.Now
-	}
-	if x, err = b.security.policyExpr(c.Expr, t, n, expr.NewLiteralParser(stored)); err != nil {
-		return nil, WithoutPosition(err)
+		encoded, err := EncodeStoredExpr(x)
+		return encoded, nil, err
 	}
 	used := map[int]bool{}
-	expr.Columns(x, used)
+	expr.Columns(m.Bound[condition], used)
 	n.tables[0].Used = slices.Sorted(maps.Keys(used))
-	out.Names = n.tables
-	out.Parts, out.Uses, err = n.splitText(b.Context, c.Text, c.Position()-1)
-	return out, err
+	return nil, m, nil
 }
 
 // BindDefiningQuery binds the query of CREATE VIEW, CREATE MATERIALIZED VIEW or CREATE TABLE AS and returns its
-// columns, renamed according to names. If t is a view, it also stores the query in t.View.
-func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]QueryColumn, error) {
-	n := newRecordingNames(t).recordLiterals(b.Config.Catalog)
+// columns, renamed according to names. If t is a view, it also returns the query's bindings.
+func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, names []ast.Ident) ([]QueryColumn, *Bindings, error) {
+	n := newRecordingNames(t)
 	define := b.bindViewDefinition
-	if t.View == nil && s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
+	if t.View != nil {
+		b.record(s, n)
+	} else if s.With != nil && slices.ContainsFunc(s.With.Tables, changesData) {
 		define = b.describeOnly
 	}
 	q, err := define(s, n)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for i, name := range names[:min(len(names), len(q.columns))] {
 		q.columns[i].Name = name.Name
@@ -82,46 +73,7 @@ func (b *Binder) BindDefiningQuery(t *catalog.Table, s *ast.Select, text string,
 	for i, c := range q.columns {
 		columns[i] = QueryColumn{c, derivationAt(q.collations, i).asColumn(), q.domains.At(i)}
 	}
-	v := t.View
-	if v == nil {
-		return columns, nil
-	}
-	if err = b.storeText(v, n, text, offset); err == nil && n.hasStars() {
-		err = b.checkStars(v)
-	}
-	return columns, err
-}
-
-// storeText fills v with a text whose names n has recorded. The text begins offset characters into the statement.
-func (b *Binder) storeText(v *catalog.View, n *storedNames, text string, offset int) (err error) {
-	v.Names = n.tables
-	if f := b.Config.Format; f != nil {
-		v.DateOrder, v.IntervalStyle = f.DateOrder, f.IntervalStyle
-		if f.Location != nil {
-			v.Zone = f.Location.String()
-		}
-	}
-	v.Text, v.Uses, err = n.splitText(b.Context, text, offset)
-	return err
-}
-
-// checkStars rejects a view whose query no longer binds after each * is replaced by column names. This happens, for
-// example, if two columns have the same name.
-func (b *Binder) checkStars(v *catalog.View) error {
-	again := New(b.Context, b.Config)
-	stmt, err := again.views.parse(v.Query(b.Config.Catalog, expr.QuoteIdent))
-	if s, ok := stmt.(*ast.Select); ok && err == nil {
-		_, err = again.bindViewDefinition(s, &storedNames{tables: v.Names, uses: v.Uses})
-	}
-	return starError(err)
-}
-
-// starError explains the error of binding a text again after its stars were expanded.
-func starError(err error) error {
-	if e := pgerror.As(err); e != nil && (e.Code == pgerror.SyntaxError || e.Code == pgerror.AmbiguousColumn) {
-		return errStar()
-	}
-	return WithoutPosition(err)
+	return columns, n.bindings, nil
 }
 
 // describeOnly binds a data-modifying query only to determine its result columns. It adds nothing to the plan

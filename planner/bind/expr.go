@@ -63,8 +63,7 @@ type ExprBinder struct {
 	subqueries *subqueryBinder
 	ctes       *cteBinder
 	optimizer  *optimize.Planner
-	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
-	inliner    *inliner       // nil if calls must be preserved, because the expression may be stored
+	inliner    *inliner // nil if calls must be preserved, because the expression may be stored
 
 	callsVolatile bool            // see plan.Plan.CallsVolatile
 	routines      plan.RoutineUse // see plan.Plan.Routines
@@ -103,8 +102,8 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	outer := b.collations.inputs
 	b.collations.inputs = nil
 	outerXmin := b.columns.system.enter()
-	if b.bindings != nil {
-		x, err = b.bindings.expr(e, p)
+	if m := b.names.bindings(); m != nil {
+		x, err = m.expr(e, p)
 	} else {
 		x, err = b.expr(e, p)
 	}
@@ -243,8 +242,8 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 	case ast.Bool:
 		return expr.NewBool(l.Text == "true"), nil
 	case ast.String:
-		if n := b.names.stored; n != nil && n.onLiteral != nil {
-			return b.literals.WithObserver(func(v datum.Datum, t datum.Type) { n.onLiteral(l, v, t) }).String(l.Text), nil
+		if m := b.names.bindings(); m != nil {
+			return m.stringLiteral(l), nil
 		}
 		return b.literals.String(l.Text), nil
 	case ast.Integer:
@@ -322,7 +321,7 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 		}
 	}
 	if call := b.attributeCall(e, s, err); call != nil {
-		return b.Expr(call, p)
+		return b.equivalent(e, call, p)
 	}
 	if p.NoColumns != nil && (in == s || p.Scope == nil) {
 		err := *p.NoColumns

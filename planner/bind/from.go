@@ -75,7 +75,8 @@ func (b *queryBinder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Rel
 		return nil, err
 	}
 	added := f.scope.relations[len(f.scope.relations)-1]
-	b.bindings.noteItem(e, added)
+	b.names.bindings().noteItem(e, added)
+	b.ctes.mergeTarget.noteSource(e, added)
 	return rows, b.budget.reserveMemory(len(added.columns) * columnBytes)
 }
 
@@ -150,16 +151,11 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if err != nil {
 		return nil, err
 	}
-	if t.Sequence != nil {
-		b.names.stored.noteFrom(e, catalog.NameReference{Class: t.Sequence.OID, InFrom: true})
-		b.bindings.noteSequence(e, t.Sequence.OID)
-	}
+	b.names.bindings().noteRelation(e, t)
 	if t.Virtual != nil {
 		return b.fromVirtual(f, t.Virtual, e)
 	}
 	b.names.DependOnTable(t.Table)
-	b.names.stored.noteUse(e)
-	b.bindings.noteTable(e, t.Table)
 	if t.Table.IsView() {
 		return b.fromView(f, t.Table, e)
 	}

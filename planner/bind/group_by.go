@@ -86,6 +86,7 @@ func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, 
 			x, err := b.exprs.Expr(e, p)
 			return x, 0, err
 		}
+		b.names.bindings().noteOutput(e, i)
 		return nil, i, nil
 	case *ast.Literal:
 		i, err := sel.byNumber(e, "GROUP BY")

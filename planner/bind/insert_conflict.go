@@ -28,7 +28,7 @@ func (n *insertBinder) conflict(p *plan.Insert) error {
 	p.Conflict = command.ConflictUpdates
 	n.binder.noteDependentRoutines(n.table)
 	base := len(n.table.Columns) + len(catalog.SystemColumns)
-	new, err := n.binder.resolveWriteTarget(&ast.Table{Name: n.stmt.Table.Name, Alias: "excluded"}, "insert into", func(*catalog.Table) logical.ColumnID { return base })
+	new, err := n.binder.resolveWriteTarget(&ast.Table{Pos: c.Pos, Name: n.stmt.Table.Name, Alias: "excluded"}, "insert into", func(*catalog.Table) logical.ColumnID { return base })
 	if err != nil {
 		return err
 	}

@@ -64,7 +64,7 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 			return nil, err
 		}
 		f.scope.relations = slices.Insert(f.scope.relations, first, u.merged)
-		b.bindings.noteMerged(e, u.merged)
+		b.names.bindings().noteMerged(e, u.merged)
 	}
 	if e.Alias == "" {
 		return out, nil
@@ -197,8 +197,11 @@ func (u *usingBinder) merge(l, r *scopeColumn, lx, rx expr.Expr) error {
 		}
 		c.table, c.attr = 0, 0
 	}
+	if u.join.Kind == ast.FullJoin || x.Type() != c.typ { // the column equals that of neither side
+		c.origin = nil
+	}
 	c.known = l.known.Or(r.known)
-	c.x, c.typ, c.label = x, x.Type(), ""
+	c.x, c.typ, c.label, c.ownName = x, x.Type(), "", ""
 	l.merged, r.merged = true, true
 	u.merged.columns = append(u.merged.columns, c)
 	return nil

@@ -30,7 +30,7 @@ type knownDomains struct {
 // noteDomain records the domain of x. No expression over x inherits it.
 func (b *columnBinder) noteDomain(x expr.Expr, d checked.Domain) {
 	if b.domains.byExpr == nil {
-		if d.IsZero() || b.bindings != nil { // a query that is bound for display keeps its casts
+		if d.IsZero() || b.names.describing { // a query that is bound for display keeps its casts
 			return
 		}
 		b.domains.byExpr = make(map[expr.Expr]checked.Domain)

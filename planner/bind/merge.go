@@ -26,6 +26,9 @@ func isMergeColumn(name string) bool {
 	return name == mergeUnmatched || name == mergeClause || strings.HasPrefix(name, mergeKey)
 }
 
+// isMergeSource reports whether name is one of the internal WITH queries that stand for the source.
+func isMergeSource(name string) bool { return name == mergeRows || name == mergeUnmatched }
+
 // maxMergeClauses limits the WHEN clauses of a MERGE, because each one becomes a statement.
 const maxMergeClauses = 64
 
@@ -33,7 +36,7 @@ const maxMergeClauses = 64
 // and picks the WHEN clause for each row. Each WHEN clause becomes an INSERT, UPDATE or DELETE. The main query
 // returns one row per row written.
 func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
-	m := &mergeRewriter{statement: s, with: &ast.With{Pos: s.Pos}}
+	m := &mergeRewriter{statement: s, names: b.names.stored, with: &ast.With{Pos: s.Pos}}
 	if s.With != nil {
 		if s.With.Recursive {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH RECURSIVE is not supported for MERGE statement")
@@ -68,7 +71,7 @@ func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) && b.ctes.mergeTarget.matchesUnreadRows() {
+	if !b.names.describing && b.config.Catalog.Actor(b.config.Role).RowSecurityApplies(m.table) && b.ctes.mergeTarget.matchesUnreadRows() {
 		return nil, pgerror.NotSupported("MERGE that reads no column of a target with row-level security").
 			WithHint("Compare a column of the target in the ON clause.").At(s.Table.Position())
 	}
@@ -80,7 +83,8 @@ func (b *dmlBinder) merge(s *ast.Merge) (*plan.Plan, error) {
 type mergeRewriter struct {
 	statement *ast.Merge
 	table     *catalog.Table
-	target    string // target and source are the names or aliases that the WHEN clauses use
+	names     *storedNames // nil unless the statement is stored
+	target    string       // target and source are the names or aliases that the WHEN clauses use
 	source    string
 	with      *ast.With
 	actions   []ast.Statement // the statements of the WHEN clauses
@@ -130,6 +134,9 @@ func (m *mergeRewriter) check() error {
 	return nil
 }
 
+// columnName returns the name by which the statement reaches column i of the target.
+func (m *mergeRewriter) columnName(i int) string { return m.names.storedColumnName(m.table, i) }
+
 // add appends a query to the WITH clause.
 func (m *mergeRewriter) add(name string, q ast.Statement) {
 	m.with.Tables = append(m.with.Tables, ast.CTE{Pos: m.statement.Pos, Name: name, Query: q})
@@ -144,10 +151,10 @@ func (m *mergeRewriter) addQueries() error {
 			join.Kind = ast.LeftJoin
 		}
 	}
-	first := &ast.IsNull{X: astColumnRef(m.target, m.table.Columns[m.table.OwnKey()[0]].Name)}
+	first := &ast.IsNull{X: astColumnRef(m.target, m.columnName(m.table.OwnKey()[0]))}
 	items := []ast.SelectItem{{Expr: &ast.ColumnRef{Parts: []string{m.source}, Star: true}}}
 	for i, k := range m.table.OwnKey() {
-		items = append(items, ast.SelectItem{Expr: astColumnRef(m.target, m.table.Columns[k].Name), Alias: mergeKey + strconv.Itoa(i)})
+		items = append(items, ast.SelectItem{Expr: astColumnRef(m.target, m.columnName(k)), Alias: mergeKey + strconv.Itoa(i)})
 	}
 	items = append(items, ast.SelectItem{Expr: m.clauseSelector(false, ast.When{Cond: first, Result: integerLiteral(0)}), Alias: mergeClause})
 	m.add(mergeRows, &ast.Select{Pos: s.Pos, Items: items, From: []ast.TableExpr{join}})
@@ -229,7 +236,7 @@ func (m *mergeRewriter) values(in *ast.Insert) (items []ast.SelectItem, err erro
 	if columns == nil {
 		for i := range m.table.Columns {
 			if c := &m.table.Columns[i]; !c.Dropped && !c.Hidden && len(columns) < len(row) {
-				columns = append(columns, ast.Ident{Pos: in.Pos, Name: c.Name})
+				columns = append(columns, ast.Ident{Pos: in.Pos, Name: m.columnName(i)})
 			}
 		}
 	}
@@ -276,7 +283,7 @@ func (m *mergeRewriter) rows(query string) []ast.TableExpr {
 func (m *mergeRewriter) matchedRowCondition(clause int) ast.Expr {
 	all := &ast.And{Pos: m.statement.Pos, Args: []ast.Expr{m.clauseCondition(clause)}}
 	for i, k := range m.table.OwnKey() {
-		all.Args = append(all.Args, equalsExpr(astColumnRef(m.target, m.table.Columns[k].Name), astColumnRef(m.source, mergeKey+strconv.Itoa(i))))
+		all.Args = append(all.Args, equalsExpr(astColumnRef(m.target, m.columnName(k)), astColumnRef(m.source, mergeKey+strconv.Itoa(i))))
 	}
 	return all
 }

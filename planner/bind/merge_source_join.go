@@ -23,7 +23,7 @@ func (m *mergeSourceJoin) bind(b *queryBinder, f *fromClause) (logical.Relation,
 	all := &scopeRelation{name: mergeSource}
 	m.relations = nil
 	for _, r := range f.scope.relations[first:] {
-		own := scopeRelation{name: r.name, schema: r.schema, originalName: r.originalName, scalar: r.scalar}
+		own := scopeRelation{name: r.name, schema: r.schema, originalName: r.originalName, scalar: r.scalar, item: r.item}
 		for _, c := range r.columns {
 			if !c.hidden {
 				own.columns = append(own.columns, c)
@@ -46,6 +46,7 @@ func (m *mergeSourceJoin) split(f *fromClause, all *scopeRelation) {
 		for i, c := range r.columns {
 			columns[i] = all.columns[next]
 			columns[i].merged, all.columns[next].merged = c.merged, true
+			columns[i].origin = c.origin
 			next++
 		}
 		r.columns = columns

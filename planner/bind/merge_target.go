@@ -9,15 +9,28 @@ import (
 // mergeTarget tracks the references to the target table in the statement that a MERGE is rewritten to. It is nil for any
 // other statement.
 type mergeTarget struct {
-	statement  *ast.Merge
-	actions    []ast.Statement // the statements of the WHEN clauses
-	references []*scopeRelation
+	statement     *ast.Merge
+	actions       []ast.Statement // the statements of the WHEN clauses
+	references    []*scopeRelation
+	sourceColumns []*FromColumn // the origins of the columns of source.*; see Bindings.linkMergeSource
 }
 
 // note records r, the relation of the FROM item e, if that is the target.
 func (t *mergeTarget) note(e *ast.Table, r *scopeRelation) {
 	if t != nil && e == &t.statement.Table {
 		t.references = append(t.references, r)
+	}
+}
+
+// noteSource records the columns of r, the relation of the FROM item e, if that is the source.
+func (t *mergeTarget) noteSource(e ast.TableExpr, r *scopeRelation) {
+	if t == nil || e != t.statement.Source || r.item == nil {
+		return
+	}
+	for _, c := range r.columns {
+		if !c.hidden {
+			t.sourceColumns = append(t.sourceColumns, c.origin)
+		}
 	}
 }
 

@@ -14,7 +14,7 @@ func (b *ExprBinder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
 	if err := b.operatorSchema(e.Op); err != nil {
 		return nil, err
 	}
-	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return b.operator(e.Op, e.Span, x) })
+	return b.bindWithArgs(e, p, []ast.Expr{e.X}, func(x []expr.Expr) (expr.Expr, error) { return b.operator(e.Op, x) })
 }
 
 func (b *ExprBinder) operatorSchema(o ast.Operator) error {
@@ -37,7 +37,7 @@ func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) 
 		return b.subqueries.compareQuery(e, l, q, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) {
-		return b.operator(e.Op, e.Span, x)
+		return b.operator(e.Op, x)
 	})
 }
 

@@ -63,6 +63,7 @@ func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (so
 			return sortKey{}, err
 		}
 		if i >= 0 {
+			b.names.bindings().noteOutput(e, i)
 			return sortItem(i, e, sel)
 		}
 	}

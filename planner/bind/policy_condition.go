@@ -44,15 +44,12 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 func policyScope(t *catalog.Table, n *storedNames) *Scope {
 	row := RowScope(t)
 	n.restoreNames(row.relations[0], t, ast.TableName{Name: n.tables[0].Name})
+	n.bindings.noteRow(t, row.relations[0])
 	return row
 }
 
-const policyQueryPrefix = "SELECT ("
-
-// policyQuery returns a query whose only item is a condition that is stored as text.
-func policyQuery(snap *catalog.Snapshot, c *catalog.StoredExpr) string {
-	return policyQueryPrefix + c.Source().Query(snap, expr.QuoteIdent) + "\n)"
-}
+// conditionQuery returns a query whose only item is the given condition.
+func conditionQuery(condition string) string { return "SELECT (" + condition + "\n)" }
 
 // policyCondition returns a stored row security condition as an expression over t's rows.
 func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredExpr) (expr.Expr, error) {
@@ -78,10 +75,10 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 			return nil, pgerror.New(pgerror.UndefinedTable, "a table or column used by a policy for relation \"%s\" no longer exists", t.Name)
 		}
 	}
-	stmt, err := b.views.parse(policyQuery(b.config.Catalog, c))
+	stmt, err := b.views.parse(conditionQuery(c.Source().Query(b.config.Catalog)))
 	if err != nil {
 		return nil, WithoutPosition(err)
 	}
-	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.views.relabeler.watch(&storedNames{tables: c.Names, uses: c.Uses}, b.views.expanding), expr.NewLiteralParser(b.views.storedTextFormat()))
+	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.names.namesOf(c.Source()), expr.NewLiteralParser(b.views.storedTextFormat()))
 	return x, WithoutPosition(err)
 }

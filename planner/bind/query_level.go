@@ -71,7 +71,6 @@ func (b *columnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, 
 		}
 		found, r, e := b.column(in, ref)
 		if e == nil {
-			b.bindings.noteColumn(ref, r, found, 0)
 			return found, in, nil
 		}
 		if r != nil || pgerror.As(e) == nil { // found here but invalid; do not search outer scopes

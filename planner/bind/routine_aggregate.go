@@ -41,7 +41,7 @@ func (b *ExprBinder) resolveAggregate(e *ast.Call, args []expr.Expr, order []exp
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", e.Name)
 	}
 	m := &matches[choice]
-	b.noteReference(e, m.def)
+	b.names.bindings().noteRoutine(e, m)
 	call, err := b.routineCall(m, args)
 	if err != nil {
 		return nil, err

@@ -21,7 +21,7 @@ func (b *subqueryBinder) userAnyQuery(e *ast.AnyAll, left expr.Expr, q *logical.
 		return nil, err
 	}
 	operand := b.optimizer.NewOuterParam(left.Type())
-	test, err := b.exprs.operator(e.Op, ast.Span{}, []expr.Expr{operand, column})
+	test, err := b.exprs.operator(e.Op, []expr.Expr{operand, column})
 	if err != nil {
 		return nil, err
 	}

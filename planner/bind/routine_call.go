@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -31,9 +30,6 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case err != nil:
 		return nil, err
 	case m == nil && isPlainBuiltin(e, args): // binding the arguments again would double the work at each nesting level
-		if bundled.OfFunction(e.Name) != "" {
-			b.names.stored.noteName(e, catalog.NameReference{Function: e.Name})
-		}
 		x, err := expr.NewFunction(e.Name, args...)
 		if err == nil {
 			b.noteBuiltinCall(e.Name, x)
@@ -137,21 +133,13 @@ func (b *ExprBinder) functionCall(e *ast.Call, m *routineMatch, args []expr.Expr
 	if err := rejectAggregateSyntax(e); err != nil {
 		return nil, err
 	}
-	b.noteReference(e, m.def)
+	b.names.bindings().noteRoutine(e, m)
 	call, err := b.routineCall(m, args)
 	if err != nil {
 		return nil, withErrorPosition(err, e, e.Args)
 	}
 	b.columns.domains.noteUserCall(e, b.resultDomain(r, call))
 	return call, nil
-}
-
-// noteReference records the routine that the name in e refers to.
-func (b *ExprBinder) noteReference(e *ast.Call, d *catalog.Definition) {
-	b.names.stored.noteName(e, catalog.NameReference{Routine: d.OID})
-	if b.bindings != nil {
-		b.bindings.Routines[e] = d.OID
-	}
 }
 
 // routineCall builds a call from its bound arguments. It adds the defaults, resolves the polymorphic types, and puts

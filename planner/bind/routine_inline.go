@@ -57,7 +57,7 @@ func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bo
 	r, in := d.Routine, b.inliner
 	isRow := func(t datum.Type) bool { return t.Kind() == datum.KindRecord || t.Is(datum.RecordArray) }
 	switch {
-	case in == nil || b.bindings != nil || b.names.stored != nil && b.names.stored.recording:
+	case in == nil || b.names.isForDefinition():
 		return false
 	case r.Language != "sql" || r.SecurityDefiner || len(r.Settings) > 0:
 		return false
@@ -65,7 +65,7 @@ func (b *ExprBinder) mayInline(d *catalog.Definition, call *expr.RoutineCall) bo
 		return false
 	case in.calls >= maxInlinedCalls || len(in.active) >= maxInlinedDepth || len(r.Source) > maxInlinedSource || slices.Contains(in.active, d.OID):
 		return false
-	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsWritten()) > maxInlinedSource):
+	case r.Body != nil && (len(r.Body.Statements) != 1 || len(r.Body.Statements[0].AsStored()) > maxInlinedSource):
 		return false
 	case b.mayMatchIndex(d):
 		return false

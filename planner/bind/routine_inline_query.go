@@ -65,7 +65,7 @@ func (b *queryBinder) mayInlineQuery(d *catalog.Definition, call *expr.RoutineCa
 	r, in, stored := d.Routine, b.exprs.inliner, b.names.stored
 	isRecord := func(t datum.Type) bool { return t.Is(datum.Record) || t.Is(datum.RecordArray) } // only one binder knows its fields
 	switch {
-	case in == nil || b.bindings != nil || b.views.relabeler != nil || stored != nil && (stored.recording || stored.withinRecording):
+	case in == nil || b.names.isForDefinition() || stored != nil && stored.withinRecording:
 		return false
 	case r.Language != "sql" || r.Strict || r.SecurityDefiner || len(r.Settings) > 0 || call.Volatility == expr.Volatile:
 		return false
@@ -95,7 +95,8 @@ func (b *queryBinder) functionQuery(r *catalog.Routine, call *expr.RoutineCall, 
 	}
 	text, format, names := body.SQL, b.config.Format, (*storedNames)(nil)
 	if v := body.Stored; v != nil {
-		text, names = catalog.AsQuery(v.Query(b.config.Catalog, expr.QuoteIdent)), &storedNames{inRoutine: true, tables: v.Names, uses: v.Uses}
+		text, names = catalog.AsQuery(v.Query(b.config.Catalog)), b.names.namesOf(v)
+		names.inRoutine = true
 		if format, err = b.views.formatOf(v); err != nil {
 			return nil, err
 		}

@@ -55,7 +55,7 @@ func (b *ExprBinder) chooseOperator(op ast.Operator, args []expr.Expr) (*catalog
 
 // operator applies a built-in or user-defined operator to one or two operands. A user-defined operator becomes a call of
 // its function.
-func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) (expr.Expr, error) {
+func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, error) {
 	d, types, err := b.chooseOperator(op, args)
 	switch {
 	case err != nil:
@@ -76,7 +76,7 @@ func (b *ExprBinder) operator(op ast.Operator, span ast.Span, args []expr.Expr) 
 	if err != nil {
 		return nil, err
 	}
-	b.names.stored.noteOperator(op, span, d)
+	b.names.bindings().noteOperator(op, d)
 	x, _, err := b.supportCall(d.Operator.Function, args)
 	return x, err
 }

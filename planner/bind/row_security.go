@@ -54,7 +54,7 @@ func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
 
 // restrictedActor returns the effective role if row-level security on t applies to it, and nil otherwise.
 func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, error) {
-	if !t.Security.Enabled || b.names.stored != nil && b.names.stored.recording {
+	if !t.Security.Enabled || b.names.isForDefinition() {
 		return nil, nil
 	}
 	if b.privileges.ownerView != 0 {

@@ -160,6 +160,13 @@ func isStar(e ast.Expr) bool {
 
 // expandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
 func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
+	if items, expanded, err = b.starColumns(e, p); expanded && err == nil {
+		b.names.bindings().noteStar(e, items)
+	}
+	return items, expanded, err
+}
+
+func (b *ExprBinder) starColumns(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star {
@@ -215,13 +222,14 @@ func notCompositeError(t datum.Type) *pgerror.Error {
 // field binds (x).name.
 func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.columns.relationNamed(ref, p) != nil {
-		return b.columnRef(&ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), e.Name)}, p)
+		return b.equivalent(e, &ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), e.Name)}, p)
 	}
 	x, err := b.Expr(e.X, p)
 	if err != nil {
 		return nil, err
 	}
 	if name := b.names.currentFieldName(x.Type(), e.Name); name != e.Name {
+		b.names.bindings().noteField(e, name)
 		e = new(*e)
 		e.Name = name
 	}
@@ -231,7 +239,7 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Position())
 	case x.Type().IsComposite() && (row == nil || !slices.Contains(row.Names, e.Name)):
 		if call := b.fieldCall(e, x.Type()); call != nil {
-			return b.Expr(call, p)
+			return b.equivalent(e, call, p)
 		}
 		return nil, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" not found in data type %s", e.Name, x.Type()).At(e.X.Position())
 	case x.Type().Kind() != datum.KindRecord:
@@ -248,9 +256,9 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 }
 
 // attributeCall returns f(t) for the name t.f, if looking up that column has failed with err and there is a user-defined
-// function f. It returns nil otherwise, and in stored text, whose references to functions must be calls.
+// function f. It returns nil otherwise.
 func (b *ExprBinder) attributeCall(e *ast.ColumnRef, s *Scope, err error) *ast.Call {
-	if !isUndefinedColumn(err) || len(e.Parts) < 2 || b.names.stored != nil {
+	if !isUndefinedColumn(err) || len(e.Parts) < 2 {
 		return nil
 	}
 	last := len(e.Parts) - 1
@@ -267,9 +275,7 @@ func (b *ExprBinder) attributeCall(e *ast.ColumnRef, s *Scope, err error) *ast.C
 func (b *ExprBinder) fieldCall(e *ast.Field, t datum.Type) *ast.Call {
 	switch e.X.(type) {
 	case *ast.Param, *ast.ColumnRef:
-		if b.names.stored == nil {
-			return b.callWithRow(&ast.Call{Pos: e.Pos, Name: e.Name, Args: []ast.Expr{e.X}}, t)
-		}
+		return b.callWithRow(&ast.Call{Pos: e.Pos, Name: e.Name, Args: []ast.Expr{e.X}}, t)
 	}
 	return nil
 }
@@ -301,6 +307,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 		return b.columns.reference(*r.wholeRow, ref), nil
 	}
 	if r.scalar {
+		b.names.bindings().noteColumn(ref, r.columns[0].origin)
 		return b.columns.correlate(b.columns.reference(r.columns[0], ref), in, s)
 	}
 	columns := r.columns
@@ -314,11 +321,12 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	var fields []expr.Expr
 	var collations []*derivation
 	for _, c := range columns {
-		if !c.hidden {
+		if !c.hidden && c.drift != droppedSince {
 			c.field = nil // the whole row follows the changes of its type
 			names, fields, collations = append(names, c.name), append(fields, b.columns.reference(c, ref)), append(collations, c.collation)
 		}
 	}
+	b.names.bindings().noteWholeRow(ref, r)
 	b.collations.inputs = rowCollation(collations)
 	x, err := b.relationRow(r, names, fields, ref)
 	if err != nil {

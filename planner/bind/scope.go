@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -46,6 +47,7 @@ type scopeRelation struct {
 	// currentColumns is set for a table in stored text, whose columns are those that existed when the text was stored.
 	// It lists the present columns, which make up the table's whole row.
 	currentColumns []scopeColumn
+	item           *FromItem // set while Bindings are recorded
 }
 
 // namedType returns the composite type of the relation's rows, or the zero Type if they have none.
@@ -59,6 +61,7 @@ func (r *scopeRelation) namedType() datum.Type {
 // scopeColumn is a column of a scopeRelation.
 type scopeColumn struct {
 	name      string
+	ownName   string // the name in the relation, if an alias or stored text uses another
 	label     string // display name, if it differs from name
 	qualifier string // relation name to display, if the query has several relations
 	typ       datum.Type
@@ -82,6 +85,8 @@ type scopeColumn struct {
 	derived  bool
 	fromXmin bool        // the column of a subquery or view is computed from xmin
 	field    *namedField // set in stored text for a column of a function that returns a named type
+	drift    columnDrift
+	origin   *FromColumn // set while Bindings are recorded
 }
 
 // columnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
@@ -91,7 +96,6 @@ type columnBinder struct {
 	names      *Resolver
 	privileges *Privileges
 	optimizer  *optimize.Planner
-	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
 	// positions maps column references to their positions in the statement text, for errors that are detected later.
 	positions map[*expr.Column]int
@@ -160,6 +164,7 @@ func (r *scopeRelation) rename(names []ast.Ident, what string) error {
 		if r.columns[c].hidden || i >= len(names) {
 			continue
 		}
+		r.columns[c].ownName = cmp.Or(r.columns[c].ownName, r.columns[c].name)
 		r.columns[c].name = names[i].Name
 		i++
 	}
@@ -275,6 +280,9 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 // reference returns the expression that reads c. It records the required privileges and the position of the
 // reference.
 func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
+	if ref, ok := at.(*ast.ColumnRef); ok && !ref.Star {
+		b.names.bindings().noteColumn(ref, c.origin)
+	}
 	name := c.name
 	if c.label != "" {
 		name = c.label
@@ -343,7 +351,6 @@ func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error
 		return nil, pgerror.New(pgerror.SyntaxError, "SELECT * with no tables specified is not valid").At(ref.Position())
 	}
 	var out []outputColumn
-	var from []*scopeRelation
 	for _, r := range relations {
 		for _, c := range r.columns {
 			if c.hidden || c.merged && len(ref.Parts) == 0 {
@@ -357,12 +364,9 @@ func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error
 			if err != nil {
 				return nil, err
 			}
-			b.bindings.noteColumn(ref, r, c, len(out))
-			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation, known: c.known})
-			from = append(from, r)
+			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation, known: c.known, origin: c.origin})
 		}
 	}
-	b.names.stored.noteStar(ref, out, from)
 	return out, nil
 }
 

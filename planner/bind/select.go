@@ -31,7 +31,6 @@ type queryBinder struct {
 	views      *viewBinder
 	security   *rowSecurityBinder
 	optimizer  *optimize.Planner
-	bindings   *QueryBindings // nil unless the caller asked for QueryBindings
 
 	// The next two fields save information about the views in FROM, because the locking clause needs it after those
 	// views have been bound. viewLocks maps each view to the privilege that locking its rows requires.
@@ -65,6 +64,7 @@ type outputColumn struct {
 	fromXmin  bool // see scopeColumn
 	collation *derivation
 	at        ast.Node
+	origin    *FromColumn // set for a column of an expanded *, while Bindings are recorded
 }
 
 // selectBuilder accumulates the clauses of a query during binding.
@@ -129,7 +129,7 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 		}
 	}
 	sel.aggregates.binder = b
-	b.bindings.noteSelection(s, sel)
+	b.names.bindings().noteSelection(s, sel)
 	var err error
 	switch {
 	case s.Op != ast.NoSetOp:
@@ -168,6 +168,9 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	}
 	if err := b.exprs.markQuery(s, sel); err != nil {
 		return nil, err
+	}
+	if b.names.describing {
+		return sel, nil
 	}
 	return sel, b.locking(s.Locking, sel.from)
 }

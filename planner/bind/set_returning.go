@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -195,7 +194,6 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		if err := b.config.Catalog.Cluster.Require(bundled.Named(bundled.OfFunction(f.Name)).Feature, "function %s", f.Name); err != nil {
 			return nil, err
 		}
-		b.names.stored.noteName(call, catalog.NameReference{Function: call.Name})
 		return b.unnestArrayEquivalents(call, args, f.Arrays)
 	}
 	if isTextSearchSeries(call, args) {

@@ -32,11 +32,24 @@ func (r *Resolver) noteField(f namedField) {
 	}
 	at := 1 + slices.IndexFunc(n.tables[1:], func(named catalog.ReferencedTable) bool { return named.Table == t.OID })
 	if at == 0 {
-		at, n.tables = len(n.tables), append(n.tables, newNamedTable("", t))
+		at, n.tables = len(n.tables), append(n.tables, NewNamedTable("", t))
 	}
 	column := slices.IndexFunc(t.Columns, func(c catalog.Column) bool { return c.HasName(f.name) })
 	if i, known := slices.BinarySearch(n.tables[at].Used, column); column >= 0 && !known {
 		n.tables[at].Used = slices.Insert(n.tables[at].Used, i, column)
+	}
+}
+
+// noteAllFields records that the text being bound has a literal of type t. Such a literal gives its fields by position.
+func (r *Resolver) noteAllFields(t datum.Type) {
+	if elem, ok := t.Elem(); ok {
+		t = elem
+	}
+	if row := r.config.Catalog.Composite(t); row != nil {
+		for i, name := range row.Names {
+			r.noteField(namedField{t, name})
+			r.noteAllFields(row.Types[i])
+		}
 	}
 }
 
@@ -77,21 +90,21 @@ func (r *Resolver) addFields(to *scopeRelation, columns []scopeColumn, of datum.
 		columns[i].field = &namedField{of, columns[i].name}
 	}
 	if names := r.storedFieldNames(of); names != nil && len(names) <= len(columns) {
-		to.currentColumns, columns = slices.Clone(columns), columns[:len(names)]
-		for i, name := range names {
-			columns[i].name = name
+		to.currentColumns = slices.Clone(columns)
+		for i := range columns {
+			if i < len(names) {
+				columns[i].restoreName(names[i], false)
+			} else {
+				columns[i].restoreName(addedColumnName(i), true)
+			}
 		}
 	}
 	to.columns = append(to.columns, columns...)
 }
 
-// ViewSelectsField reports whether the query of a view selects a field of the composite type of.
-func ViewSelectsField(ctx context.Context, view *catalog.Table, c Config, of datum.Type, name string) (selects bool) {
-	c.NoRowSecurity = false
-	b := New(ctx, c)
-	if s, _, err := b.views.enter(view); err == nil {
-		b.Names.stored.onField = func(f namedField) { selects = selects || f.of.Is(of) && f.name == name }
-		_, _ = b.recordBindings(s) // a view that is invalid already must not prevent a change
-	}
+// SelectsField reports whether a stored text selects a field of the composite type of.
+func SelectsField(ctx context.Context, text catalog.StoredText, c Config, of datum.Type, name string) (selects bool) {
+	onField := func(f namedField) { selects = selects || f.of.Is(of) && f.name == name }
+	_, _ = describe(ctx, text, c, onField) // a text that is invalid already must not prevent a change
 	return selects
 }

@@ -1,18 +1,14 @@
 package bind
 
 import (
-	"context"
 	"slices"
-	"strings"
+	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
 // storedNames pins the meaning of the names in a view query, a row security condition or a standard body. When the
@@ -26,21 +22,19 @@ type storedNames struct {
 	withinRecording bool
 	tables          []catalog.ReferencedTable // see catalog.StoredExpr.Names
 	uses            []catalog.NameReference   // the names in the stored text; nil while recording
-	edits           []textEdit                // changes to apply to the text before it is stored
-	databases       map[int]bool              // the positions of the database qualifiers to remove from the text
-	// onLiteral, if not nil, is called with the value and type that each string literal is parsed as.
-	onLiteral func(*ast.Literal, datum.Datum, datum.Type)
-	onField   func(namedField) // if not nil, it is called for each field that the text selects
-	inRoutine bool             // the text is a statement of a standard body
+	bindings        *Bindings                 // nil unless the text is bound in order to print it
+	onField         func(namedField)          // if not nil, it is called for each field that the text selects
+	inRoutine       bool                      // the text is a statement of a standard body
 }
 
 // newRecordingNames returns a storedNames that records the names in a new view t, or in a new row security
 // condition on table t.
 func newRecordingNames(t *catalog.Table) *storedNames {
-	return &storedNames{recording: true, tables: []catalog.ReferencedTable{newNamedTable(t.Name, t)}}
+	return &storedNames{recording: true, tables: []catalog.ReferencedTable{NewNamedTable(t.Name, t)}}
 }
 
-func newNamedTable(name string, t *catalog.Table) catalog.ReferencedTable {
+// NewNamedTable returns a reference to t under the given name, and to its columns under their current names.
+func NewNamedTable(name string, t *catalog.Table) catalog.ReferencedTable {
 	n := catalog.ReferencedTable{Name: name, Table: t.OID, Columns: make([]string, len(t.Columns))}
 	for i := range t.Columns {
 		n.Columns[i] = t.Columns[i].Name
@@ -63,7 +57,7 @@ func (n *storedNames) lookup(r *Resolver, name ast.TableName) (ResolvedRelation,
 	case !n.recording:
 		return ResolvedRelation{}, undefinedTableError(name)
 	}
-	n.tables = append(n.tables, newNamedTable(name.String(), found.Table))
+	n.tables = append(n.tables, NewNamedTable(name.String(), found.Table))
 	return found, nil
 }
 
@@ -80,10 +74,53 @@ func (r *Resolver) systemRelation(name ast.TableName) (ResolvedRelation, error) 
 	return ResolvedRelation{}, undefinedTableError(name)
 }
 
-// restoreNames gives r and its columns the names that they had when the text was stored. It removes columns that
-// were added since.
+// columnDrift says how a column of a table has changed since a text was stored.
+type columnDrift uint8
+
+const (
+	noDrift      columnDrift = iota
+	addedSince               // the column is hidden from the text
+	droppedSince             // the column only keeps the positions that column aliases rely on
+)
+
+// columnNames returns the names of t's columns by index when the text was stored. It returns nil if the current names apply.
+// n may be nil.
+func (n *storedNames) columnNames(t *catalog.Table) []string {
+	if n == nil || n.recording {
+		return nil
+	}
+	at := slices.IndexFunc(n.tables, func(named catalog.ReferencedTable) bool { return named.Table == t.OID })
+	if at < 0 { // a statement writes to t through a view
+		return nil
+	}
+	return n.tables[at].Columns
+}
+
+// storedColumnName returns the name by which the text reaches column i of t. n may be nil.
+func (n *storedNames) storedColumnName(t *catalog.Table, i int) string {
+	switch names := n.columnNames(t); {
+	case names == nil:
+		return t.Columns[i].Name
+	case i < len(names):
+		return names[i]
+	}
+	return addedColumnName(i)
+}
+
+// addedColumnName returns an internal name for column i, which the text does not know.
+func addedColumnName(i int) string { return " added " + strconv.Itoa(i) }
+
+// currentColumnName is the inverse of storedColumnName. It returns any other name as it is. n may be nil.
+func (n *storedNames) currentColumnName(t *catalog.Table, name string) string {
+	if i := slices.Index(n.columnNames(t), name); i >= 0 {
+		return t.Columns[i].Name
+	}
+	return name
+}
+
+// restoreNames gives r, which is t, the name and the columns that it had when the text was stored. n may be nil.
 func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.TableName) {
-	if n.recording {
+	if n == nil || n.recording {
 		return
 	}
 	if r.originalName == "" {
@@ -92,15 +129,29 @@ func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.
 			r.schema = name.Schema
 		}
 	}
-	at := slices.IndexFunc(n.tables, func(named catalog.ReferencedTable) bool { return named.Table == t.OID })
-	if at < 0 { // a statement writes to t through a view
-		return
-	}
-	r.columns = slices.DeleteFunc(r.columns, func(c scopeColumn) bool { return int(c.attr) > len(n.tables[at].Columns) })
-	for i := range r.columns {
+	names := n.columnNames(t)
+	for i := 0; names != nil && i < len(r.columns); i++ {
 		if c := &r.columns[i]; c.attr > 0 {
-			c.name = n.tables[at].Columns[c.attr-1]
+			c.restoreName(n.storedColumnName(t, int(c.attr)-1), int(c.attr) > len(names))
 		}
+	}
+	for i, was := range names {
+		if c := &t.Columns[i]; c.Dropped && !c.Hidden && c.Name != was {
+			at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.attr == 0 && c.hidden || int(c.attr) > i })
+			if at < 0 {
+				at = len(r.columns)
+			}
+			null := expr.NewConst(datum.Null, datum.Text)
+			r.columns = slices.Insert(r.columns, at, scopeColumn{name: was, typ: null.Typ, x: null, drift: droppedSince})
+		}
+	}
+}
+
+// restoreName gives c the name that stored text uses for it. isNew means that c was added after the text was stored.
+func (c *scopeColumn) restoreName(name string, isNew bool) {
+	c.ownName, c.name = c.name, name
+	if isNew && !c.hidden {
+		c.hidden, c.drift = true, addedSince
 	}
 }
 
@@ -118,124 +169,6 @@ func (n *storedNames) noteColumns(needs []catalog.RequiredPrivilege) {
 	}
 }
 
-// textEdit is a place in a view's query that is not stored verbatim: an object name, which is stored as a
-// reference, a *, which is expanded, or a literal such as 'now', which is replaced by its value.
-type textEdit struct {
-	at           int // 1-based character position
-	use          catalog.NameReference
-	star         []string // the columns that a * expands to; nil for an object name
-	literal      string   // if not empty, the quoted value that replaces a literal
-	isOperator   bool
-	span         ast.Span // the expression that applies the operator
-	bareArgument bool     // the name of an argument, without that of its routine
-}
-
-func (n *storedNames) hasStars() bool {
-	return slices.ContainsFunc(n.edits, func(e textEdit) bool { return e.star != nil })
-}
-
-// noteOperator records a reference to a user-defined operator in the expression with the given span.
-func (n *storedNames) noteOperator(op ast.Operator, span ast.Span, d *catalog.Definition) {
-	if n != nil && n.recording {
-		n.edits = append(n.edits, textEdit{at: op.Position(), use: catalog.NameReference{Routine: d.OID}, isOperator: true, span: span})
-	}
-}
-
-// parentheses returns the number of parentheses to add before and after each token, so that the expressions keep their
-// structure if their user-defined operators are qualified. OPERATOR(s.*) does not have the precedence of *.
-func (n *storedNames) parentheses(tokens []lexer.Token, offset int) (before, after map[int]int) {
-	before, after = make(map[int]int), make(map[int]int)
-	index := func(position int) int {
-		i, _ := slices.BinarySearchFunc(tokens, position-offset, func(t lexer.Token, at int) int { return int(t.Char) - at })
-		return i
-	}
-	enclose := func(first, last int) {
-		enclosed := first > 0 && last+1 < len(tokens) && tokens[first-1].IsSymbol("(") && tokens[last+1].IsSymbol(")")
-		if first < last && !enclosed {
-			before[first]++
-			after[last]++
-		}
-	}
-	for i, e := range n.edits {
-		if e.span == (ast.Span{}) || i > 0 && n.edits[i-1].at == e.at {
-			continue
-		}
-		if first, op, last := index(int(e.span.First)), index(e.at), index(int(e.span.Last)); tokens[op].Kind == lexer.KindSymbol {
-			enclose(first, last)
-			enclose(first, op-1)
-			enclose(op+1, last)
-		}
-	}
-	return before, after
-}
-
-// noteUse records a reference to a table in the text.
-func (n *storedNames) noteUse(e *ast.Table) {
-	if n == nil || !n.recording {
-		return
-	}
-	n.noteFrom(e, catalog.NameReference{Name: slices.IndexFunc(n.tables[1:], func(t catalog.ReferencedTable) bool { return t.Name == e.Name.String() }) + 1})
-}
-
-// noteFrom records a reference to a table or sequence in FROM.
-func (n *storedNames) noteFrom(e *ast.Table, u catalog.NameReference) {
-	if n == nil || !n.recording {
-		return
-	}
-	if e.Alias == "" {
-		u.Alias = expr.QuoteIdent(e.Name.Name)
-	}
-	n.edits = append(n.edits, textEdit{at: e.Name.Position(), use: u})
-}
-
-// noteName records a reference to a user-defined type, collation or routine, or to an extension's function.
-func (n *storedNames) noteName(at ast.Node, u catalog.NameReference) {
-	if n != nil && n.recording {
-		n.edits = append(n.edits, textEdit{at: at.Position(), use: u})
-	}
-}
-
-// noteDatabase records that the name at the given node begins with a database.
-func (n *storedNames) noteDatabase(at ast.Node) {
-	if n == nil || !n.recording {
-		return
-	}
-	if n.databases == nil {
-		n.databases = make(map[int]bool)
-	}
-	n.databases[at.Position()] = true
-}
-
-// recordLiterals makes n record the literals whose meaning could change: those of type regclass that name a table, view
-// or sequence, and those that depend on the current time.
-func (n *storedNames) recordLiterals(snap *catalog.Snapshot) *storedNames {
-	n.onLiteral = func(l *ast.Literal, v datum.Datum, typ datum.Type) {
-		switch {
-		case typ.Is(datum.RegClass):
-			if _, ok := snap.RelationName(object.OID(v.Int())); ok {
-				n.noteName(l, catalog.NameReference{Class: object.OID(v.Int())})
-			}
-		case needsCurrentTime(l.Text, typ): // the ISO format means the same under all settings
-			n.edits = append(n.edits, textEdit{at: l.Position(), literal: sqlquote.Literal(datum.TextOf(v, typ, nil))})
-		}
-	}
-	return n
-}
-
-// needsCurrentTime reports whether text is an input such as 'now' or 'today' for a date or time type, or for an array
-// or a range of one.
-func needsCurrentTime(text string, typ datum.Type) bool {
-	scalar := typ
-	if elem, ok := typ.Elem(); ok {
-		scalar = elem
-	}
-	if !scalar.IsDateTime() && !scalar.Is(datum.TimeTZ) && scalar.Kind() != datum.KindRange {
-		return false
-	}
-	_, err := expr.ReadLiteral(text, typ, nil)
-	return pgerror.HasCode(err, pgerror.FeatureNotSupported)
-}
-
 // notePrimaryKeyDependency records that the query is valid only as long as t keeps its primary key.
 func (n *storedNames) notePrimaryKeyDependency(t *catalog.Table) {
 	for i := 1; n != nil && n.recording && i < len(n.tables); i++ {
@@ -243,107 +176,25 @@ func (n *storedNames) notePrimaryKeyDependency(t *catalog.Table) {
 	}
 }
 
-// noteStar records the columns that a * expands to.
-func (n *storedNames) noteStar(ref *ast.ColumnRef, items []outputColumn, in []*scopeRelation) {
-	if n == nil || !n.recording {
-		return
+// noteTarget records that a statement of a standard body writes to t, which may be nil.
+func (n *storedNames) noteTarget(t *catalog.Table) {
+	for i := 1; n != nil && n.recording && t != nil && i < len(n.tables); i++ {
+		n.tables[i].Written = n.tables[i].Written || n.tables[i].Table == t.OID
 	}
-	names := make([]string, len(items))
-	for i := range items {
-		if names[i] = expr.QuoteIdent(items[i].name); in[i].name != "" {
-			names[i] = expr.QuoteIdent(in[i].name) + "." + names[i]
-		}
-	}
-	n.edits = append(n.edits, textEdit{at: ref.Position(), star: names})
 }
 
-// splitText splits the text of a view or a policy at the names that it uses, and expands its stars. The text begins offset
-// characters into the statement.
-//
-// No part of a comment or a literal may become SQL. Therefore only whole tokens are replaced, and a replacement never
-// touches a neighbouring word or literal.
-func (n *storedNames) splitText(ctx context.Context, text string, offset int) (parts []string, uses []catalog.NameReference, err error) {
-	tokens, err := lexer.Tokens(ctx, text)
-	if err != nil {
-		return nil, nil, WithoutPosition(err)
+// namesOf returns the names of a stored text, and makes the plan depend on the types of its literals, whose labels can change.
+func (r *Resolver) namesOf(v *catalog.View) *storedNames {
+	for _, u := range v.Uses {
+		if u.Value != nil && u.Type != 0 {
+			r.dependOnType(datum.Type{OID: uint32(u.Type), Mod: -1})
+		}
 	}
-	source := tokenized{text, tokens}
-	slices.SortStableFunc(n.edits, func(a, b textEdit) int { return a.at - b.at })
-	edits := n.edits
-	before, after := n.parentheses(tokens, offset)
-	var part strings.Builder
-	done, separate := int32(0), false // separate: a word must not follow the previous token directly
-	for i := 0; i < len(tokens); i++ {
-		first := tokens[i]
-		part.WriteString(text[done:first.Start])
-		at := offset + int(first.Char)
-		for len(edits) > 0 && edits[0].at < at { // an expression can be bound twice
-			edits = edits[1:]
-		}
-		edited := len(edits) > 0 && edits[0].at == at
-		qualified := n.databases[at] && source.at(i+1) == "." && i+2 < len(tokens)
-		if i > 0 && first.Start == done && (separate && !first.IsPunctuation() || (edited || qualified) && !tokens[i-1].IsPunctuation()) {
-			part.WriteByte(' ')
-		}
-		part.WriteString(strings.Repeat("(", before[i]))
-		if qualified {
-			i += 2
-			first = tokens[i]
-		}
-		switch {
-		case !edited:
-			part.WriteString(source.at(i))
-		case edits[0].literal != "":
-			part.WriteString(edits[0].literal)
-		case edits[0].star == nil:
-			use := edits[0].use
-			for first.IsWord("operator") && edits[0].isOperator && source.at(i) != ")" {
-				i++
-			}
-			for first.Kind != lexer.KindString && !edits[0].isOperator && source.at(i+1) == "." && i+2 < len(tokens) {
-				i += 2
-			}
-			use.Text = text[first.Start:tokens[i].End]
-			parts, uses = append(parts, part.String()), append(uses, use)
-			part.Reset()
-		case strings.EqualFold(source.at(i), "TABLE"):
-			part.WriteString("SELECT " + strings.Join(edits[0].star, ", ") + " FROM")
-		default:
-			closing := "" // the parentheses of (t).* stay around the first column
-			for ; i < len(tokens) && source.at(i) != "*"; i++ {
-				if source.at(i) == ")" {
-					closing += ")"
-				}
-			}
-			columns := slices.Clone(edits[0].star)
-			if i == len(tokens) || len(columns) == 0 && closing != "" {
-				return nil, nil, errStar()
-			}
-			if len(columns) > 0 {
-				columns[0] += closing
-			}
-			part.WriteString(strings.Join(columns, ", "))
-		}
-		part.WriteString(strings.Repeat(")", after[i]))
-		done, separate = tokens[i].End, edited
-	}
-	return append(parts, part.String()+text[done:]), uses, nil
+	return &storedNames{tables: v.Names, uses: v.Uses}
 }
 
-func errStar() error {
-	return pgerror.NotSupported("this * in a view").WithHint("List the columns explicitly.")
-}
-
-// tokenized is a text with its tokens.
-type tokenized struct {
-	text   string
-	tokens []lexer.Token
-}
-
-// at returns token i as it was written, or "" if there is none.
-func (t tokenized) at(i int) string {
-	if i >= len(t.tokens) {
-		return ""
-	}
-	return t.text[t.tokens[i].Start:t.tokens[i].End]
+// isForDefinition reports whether the text that is being bound will only be stored or printed. It then needs no row security, no
+// subtables and no inlined functions.
+func (r *Resolver) isForDefinition() bool {
+	return r.describing || r.stored != nil && r.stored.recording
 }

@@ -55,9 +55,6 @@ func appendTree(dst []byte, v reflect.Value) []byte {
 	case reflect.Interface, reflect.Pointer:
 		return appendTree(dst, v.Elem())
 	case reflect.Struct:
-		if v.Type() == reflect.TypeFor[ast.Span]() {
-			break
-		}
 		dst = append(append(dst, v.Type().Name()...), '{')
 		for i := range v.NumField() {
 			dst = appendTree(dst, v.Field(i))

@@ -33,7 +33,7 @@ func (x *expansion) tableOID() int { return len(x.named.Table.Columns) + len(cat
 
 // reachesSubtables reports whether a reference to t must be expanded. A query that is only stored or displayed needs no expansion.
 func (b *queryBinder) reachesSubtables(t *catalog.Table, ref *ast.Table) bool {
-	if ref.Only || b.bindings != nil || b.names.stored != nil && b.names.stored.recording {
+	if ref.Only || b.names.isForDefinition() {
 		return false
 	}
 	return t.Division != nil || b.config.Catalog.HasSubtables(t)

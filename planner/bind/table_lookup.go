@@ -25,6 +25,7 @@ type Resolver struct {
 	privileges *Privileges
 
 	stored        *storedNames // set while a view query or a row security condition is being bound
+	describing    bool         // see Describe
 	qualifiedOnly bool         // see RequireQualifiedOverloads
 	// fillTarget is the table that CREATE TABLE AS has just created. It is hidden from the statement's query, in
 	// which the same name may refer to another table.
@@ -288,11 +289,10 @@ func (r *Resolver) CheckDatabase(name, whole string, at ast.Node) error {
 }
 
 // checkQualifier is CheckDatabase for the name of a routine, a type or a column, whose first part is the database or empty.
-// Stored text loses that part, because the database may be renamed or copied. Text from an earlier release can still have it.
+// Stored text without catalog.View.Bound can have that part. It is ignored there, because the database may be renamed or copied.
 func (r *Resolver) checkQualifier(at ast.Node, database, schema, name string) error {
 	if database == "" || r.stored != nil && !r.stored.recording {
 		return nil
 	}
-	r.stored.noteDatabase(at)
 	return r.CheckDatabase(database, database+"."+schema+"."+name, at)
 }

@@ -22,7 +22,7 @@ import (
 // tenantCondition returns the condition that a row of t belongs to the session's tenant. It returns nil if the session is not
 // confined, if all tenants share t, or if t is divided and therefore has no rows.
 func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error) {
-	if !b.config.Tenant.Confined || t.IsView() || b.names.stored != nil && b.names.stored.recording {
+	if !b.config.Tenant.Confined || t.IsView() || b.names.isForDefinition() {
 		return nil, nil
 	}
 	groups, err := b.tenantGroups()

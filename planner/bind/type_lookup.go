@@ -50,8 +50,7 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		}
 	}
 	d, array := r.NamedType(n), len(n.Bounds) > 0
-	// pg_type names an array type _element. Stored text could not keep that spelling when the type is renamed.
-	if elem, ok := strings.CutPrefix(n.Name, "_"); ok && d == nil && !array && r.stored == nil {
+	if elem, ok := strings.CutPrefix(n.Name, "_"); ok && d == nil && !array { // pg_type names an array type _element
 		d, array = r.NamedType(ast.TypeName{Schema: n.Schema, Name: elem}), true
 	}
 	if d == nil {
@@ -78,7 +77,6 @@ func (r *Resolver) TypeOrDomain(n ast.TypeName) (datum.Type, *catalog.ColumnDoma
 		}
 	}
 	r.dependOnType(t)
-	r.stored.noteName(n, catalog.NameReference{Type: d.OID})
 	if d.Domain != nil {
 		domain := r.useDomain(d, array)
 		if !domain.Array {

@@ -177,7 +177,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	if m == nil {
 		return nil, err
 	}
-	b.names.stored.noteArgument(e, &m.Variable)
+	b.names.bindings().noteArgument(e, m)
 	b.collations.inputs = m.derivation
 	return b.variableValue(m, s)
 }

@@ -29,7 +29,6 @@ type viewBinder struct {
 	security   *rowSecurityBinder
 
 	expanding []*catalog.Table // the stack of views and tables whose stored text is being bound
-	relabeler *enumRelabeler   // nil unless an enum label is being renamed
 }
 
 // maxExpansionDepth limits how deeply views and row security policies can be nested through the relations that they
@@ -50,6 +49,9 @@ func viewColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
 
 // query binds the query of a view.
 func (b *viewBinder) query(t *catalog.Table) (q boundQuery, err error) {
+	if b.names.describing {
+		return emptyViewQuery(t), nil
+	}
 	s, back, err := b.enter(t)
 	if err != nil {
 		return q, err
@@ -84,12 +86,12 @@ func (b *viewBinder) enter(t *catalog.Table) (s *ast.Select, back func(), err er
 	if err != nil {
 		return nil, nil, err
 	}
-	stmt, err := b.parse(v.Query(b.config.Catalog, expr.QuoteIdent))
+	stmt, err := b.parse(v.Query(b.config.Catalog))
 	if err != nil {
 		return nil, nil, WithoutPosition(err)
 	}
 	b.expanding = append(b.expanding, t)
-	leave := b.enterStoredText(b.relabeler.watch(&storedNames{tables: v.Names, uses: v.Uses}, b.expanding), expr.NewLiteralParser(format))
+	leave := b.enterStoredText(b.names.namesOf(v), expr.NewLiteralParser(format))
 	owner := t.OID
 	if v.Invoker && !b.names.stored.withinRecording {
 		owner = 0 // the current role, even below a view that runs as its owner

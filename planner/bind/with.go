@@ -407,7 +407,7 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 	for i := range r.columns {
 		r.columns[i].hidden = r.columns[i].hidden || b.isMerge && isMergeColumn(r.columns[i].name)
 	}
-	if b.mergeJoin != nil && (q.Name == mergeRows || q.Name == mergeUnmatched) {
+	if b.mergeJoin != nil && isMergeSource(q.Name) {
 		b.mergeJoin.split(f, r)
 	}
 	if q.selfReferenced = q.inRecursiveTerm; !q.inRecursiveTerm {

@@ -50,12 +50,21 @@ const fillVerb = "fill"
 // resolveWriteTarget resolves the table or view that a statement writes to. It passes the base table to the begin
 // callback, which returns the column number to use for that table's first column.
 func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
+	w, err := b.writeTargetOf(ref, verb, begin)
+	if err == nil {
+		b.names.bindings().noteItem(ref, w.relation)
+	}
+	return w, err
+}
+
+func (b *dmlBinder) writeTargetOf(ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
 	lookup := b.names.Lookup
 	if verb == fillVerb {
 		lookup = b.names.lookupFillTarget
 	}
 	t, err := lookup(ref.Name)
-	ref = b.names.stored.noteTarget(ref, t.Table)
+	b.names.stored.noteTarget(t.Table)
+	b.names.bindings().noteRelation(ref, t)
 	if err == nil && t.Table != nil {
 		b.names.requireLock(t.Table, lockmode.RowExclusive)
 	}
@@ -95,7 +104,7 @@ func (b *dmlBinder) resolveWriteTarget(ref *ast.Table, verb string, begin func(*
 
 // resolveUpdatableView resolves a write to view v into a write to its base table.
 func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb string, begin func(*catalog.Table) logical.ColumnID) (*writeTarget, error) {
-	owner := b.privileges.ownerView
+	owner, names := b.privileges.ownerView, b.names.stored
 	s, back, err := b.views.enter(v)
 	if err != nil {
 		return nil, err
@@ -110,7 +119,11 @@ func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb 
 		return nil, WithoutPosition(err)
 	}
 	w.views = append([]updatableView{{view: v, ownerView: owner}}, w.views...)
-	return w, w.applyView(s, ref)
+	if err := w.applyView(s, ref); err != nil {
+		return nil, err
+	}
+	names.restoreNames(w.relation, v, ref.Name)
+	return w, w.relation.rename(ref.Columns, "table")
 }
 
 // singleTable checks whether a view with the query s is automatically updatable. That requires s to read exactly one
@@ -271,14 +284,17 @@ func (w *writeTarget) exposeViewColumns(sel *selectBuilder, needs [][]catalog.Re
 		return notUpdatable(level.view, w.verb, "Views that have no updatable columns")
 	}
 	w.relation = r
-	return r.rename(ref.Columns, "table")
+	return nil
 }
 
 // column resolves an assignment target and returns its index in the base table.
 func (w *writeTarget) column(name ast.Ident) (int, error) {
+	names := w.binder.names.stored
 	if len(w.views) == 0 {
+		name.Name = names.currentColumnName(w.table, name.Name)
 		return ColumnByName(w.table, name)
 	}
+	name.Name = names.currentColumnName(w.views[0].view, name.Name)
 	i, err := ColumnByName(w.views[0].view, name)
 	if err != nil {
 		return 0, err

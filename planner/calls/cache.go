@@ -129,7 +129,7 @@ func (c *routineCache) program(ctx context.Context, cs *Stack, d *catalog.Defini
 	}
 	bytes := lexer.EstimateMemory(ctx, d.Routine.Source)
 	for _, v := range d.Routine.Body.Each() {
-		bytes += lexer.EstimateMemory(ctx, v.AsWritten())
+		bytes += lexer.EstimateMemory(ctx, v.AsStored())
 	}
 	if err := cs.Frame.PlanningMemory.Set(ctx, bytes); err != nil {
 		return nil, err

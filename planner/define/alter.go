@@ -262,6 +262,8 @@ type tableAlterer struct {
 	parent           *tableAlterer // set by alterAlso for a subtable
 	named            *tableAlterer // that of the table in the statement, if this table is changed as its subtable
 	changed          bool
+	cascade          bool // the statement that reaches this subtable has CASCADE
+	attachmentsSet   bool // see setAttachedIndexes
 	recheckPlacement bool // the placement must be validated again
 	placementChanged bool // the statement changed the placement options
 	newRegionColumn  *int // set if the statement has SET or RESET; see regionColumn
@@ -358,6 +360,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	newIndex := func(x catalog.Index) bool { return x.OID == 0 && !a.base.HasIndex(x.Name) }
 	if slices.ContainsFunc(a.table.Indexes, newIndex) || len(a.binder.newSequences) > 0 {
 		a.binder.Privileges.RequireSchema(a.table.Schema, privilege.Create)
+	}
+	if parent := a.binder.Config.Catalog.ParentOf(a.base); a.base.HasBound() && !a.attachmentsSet {
+		a.setAttachedIndexes(a.keptAttachments(parent, parent))
 	}
 	a.limitIndexCost()
 	if err := a.addCompanions(a.recollated); err != nil {

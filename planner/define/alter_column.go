@@ -200,20 +200,20 @@ func (a *tableAlterer) dropColumnDependents(column int, cascade bool) ([]depende
 	return a.dropViewsAndPolicies(all, cascade)
 }
 
-// dropKeyDependents drops the views and routines that depend on the primary key constraint called name, and their own
-// dependents. Without cascade it fails if there are any.
-func (a *tableAlterer) dropKeyDependents(name string, cascade bool) error {
+// dropKeyDependents drops the views and routines that depend on the constraint called name, and their own dependents. Without
+// cascade it fails if there are any. index is nil for the primary key.
+func (a *tableAlterer) dropKeyDependents(name string, index *catalog.Index, cascade bool) error {
 	what := "constraint " + name + " on table " + a.binder.Names.DisplayTableName(a.base)
 	var views []dependentObject
 	for _, v := range a.binder.Config.Catalog.ViewsOf(a.base.OID) {
-		if v.View.NeedsKey(a.base.OID) {
+		if index == nil && v.View.NeedsKey(a.base.OID) {
 			x := a.binder.tableDependent(v)
 			x.dependsOn = what
 			views = append(views, x)
 		}
 	}
 	for _, d := range a.binder.Config.Catalog.RoutinesUsing(a.base.OID, -1) {
-		if d.Routine.Body.NeedsKey(a.base.OID) {
+		if body := d.Routine.Body; index == nil && body.NeedsKey(a.base.OID) || index != nil && body.NeedsArbiter(index.OID) {
 			x := a.binder.definitionDependent(d)
 			x.dependsOn = what
 			views = append(views, x)
@@ -264,7 +264,7 @@ func (a *tableAlterer) renameColumn(x *ast.RenameColumn) error {
 	if a.findColumn(x.To.Name) >= 0 {
 		return pgerror.New(pgerror.DuplicateColumn, "column %q of relation %q already exists", x.To.Name, a.table.Name)
 	}
-	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), checkGroupColumnName(a.table, i, x.To.Name), a.binder.checkColumnRename(a.table, i)); err != nil {
+	if err := cmp.Or(checkNewColumnName(a.table, x.To.Name), checkGroupColumnName(a.table, i, x.To.Name)); err != nil {
 		return err
 	}
 	a.renameInPolicyOptions(x.From.Name, x.To.Name)

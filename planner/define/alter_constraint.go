@@ -32,7 +32,11 @@ func (a *tableAlterer) dropConstraint(x *ast.DropConstraint) error {
 	unique := slices.IndexFunc(t.Indexes, func(o catalog.Index) bool { return o.Constraint && o.Name == x.Name.Name })
 	key := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == x.Name.Name })
 	if unique >= 0 && t.Indexes[unique].Primary || t.KeyName == x.Name.Name && !t.HiddenKey() {
-		if err := a.dropKeyDependents(x.Name.Name, x.Cascade); err != nil {
+		if err := a.dropKeyDependents(x.Name.Name, nil, x.Cascade); err != nil {
+			return err
+		}
+	} else if unique >= 0 && t.Indexes[unique].OID != 0 {
+		if err := a.dropKeyDependents(x.Name.Name, &t.Indexes[unique], x.Cascade); err != nil {
 			return err
 		}
 	}

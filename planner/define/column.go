@@ -219,9 +219,10 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		NoColumns:    pgerror.New(pgerror.FeatureNotSupported, "cannot use column reference in DEFAULT expression"),
 		NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")}
 	x, err := b.Exprs.Expr(e, p)
-	if err == nil {
-		x, err = b.resolveSequenceOIDs(x)
+	if err != nil {
+		return nil, err
 	}
+	x, newSequences, err := b.resolveSequenceOIDs(x)
 	if err != nil {
 		return nil, err
 	}
@@ -236,7 +237,8 @@ func (b *binder) columnDefault(c *catalog.Column, e ast.Expr, text string) (*cat
 		return nil, nil
 	}
 	encoded, err := bind.EncodeStoredExpr(x)
-	return &catalog.DefaultExpr{Text: strings.TrimSpace(text), Expr: encoded, Dependencies: b.dependencyOIDs(b.usedByExprs(encoded))}, err
+	dependencies := b.dependencyOIDs(b.usedByExprs(encoded))
+	return &catalog.DefaultExpr{Text: strings.TrimSpace(text), Expr: encoded, Dependencies: dependencies, NewSequences: newSequences}, err
 }
 
 // coerceDefault adds the assignment cast from a default expression to the column's type. The cast is folded only if

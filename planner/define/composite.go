@@ -126,9 +126,9 @@ func (b *binder) alterAttribute(d *catalog.Definition, action ast.AlterAction) e
 		if a == nil {
 			return missing(x.Name)
 		}
-		if view := b.viewSelecting(d, a.Name); view != nil {
-			return b.Privileges.ErrorOr(pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of composite type %s because view %s depends on it",
-				a.Name, d.Name, view.Name).WithHint("Drop the view first."))
+		if user := b.objectSelecting(d, a.Name); user != "" {
+			return b.Privileges.ErrorOr(pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop column %s of composite type %s because %s depends on it",
+				a.Name, d.Name, user).WithHint("Drop %s first.", user))
 		}
 		*a = catalog.Column{Name: a.Name, Type: datum.Text, Dropped: true}
 	case *ast.AlterColumn:
@@ -151,22 +151,30 @@ func (b *binder) alterAttribute(d *catalog.Definition, action ast.AlterAction) e
 	return nil
 }
 
-// viewSelecting returns a view that selects an attribute of d from the result of a function, or nil if there is none.
-// tablesToRewrite finds the views that name the type.
-func (b *binder) viewSelecting(d *catalog.Definition, attribute string) (first *catalog.Table) {
-	for t := range b.Config.Catalog.Tables.Values() {
-		if t.View != nil && (first == nil || t.OID < first.OID) &&
-			slices.ContainsFunc(t.View.Uses, func(u catalog.NameReference) bool { return u.Routine != 0 }) &&
-			bind.ViewSelectsField(b.Context, t, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute) {
-			first = t
+// objectSelecting describes an object whose stored text selects an attribute of d. It returns "" if there is none.
+func (b *binder) objectSelecting(d *catalog.Definition, attribute string) string {
+	snap := b.Config.Catalog
+	selects := func(text catalog.StoredText) bool {
+		return bind.SelectsField(b.Context, text, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute)
+	}
+	for _, schema := range snap.Schemas {
+		for _, t := range snap.TablesIn(schema.ID) {
+			if slices.ContainsFunc(t.Texts(), selects) {
+				return map[bool]string{false: "a policy on table ", true: "view "}[t.View != nil] + t.Name
+			}
+		}
+		for _, other := range snap.DefinitionsIn(schema.ID) {
+			if slices.ContainsFunc(other.Routine.Texts(), selects) {
+				return b.describeDefinition(other)
+			}
 		}
 	}
-	return first
+	return ""
 }
 
 func (b *binder) checkNotSelected(d *catalog.Definition, attribute string) error {
-	if view := b.viewSelecting(d, attribute); view != nil {
-		return b.Privileges.ErrorOr(pgerror.New(pgerror.FeatureNotSupported, "cannot alter type %q because view %s uses it", d.Name, view.Name))
+	if user := b.objectSelecting(d, attribute); user != "" {
+		return b.Privileges.ErrorOr(pgerror.New(pgerror.FeatureNotSupported, "cannot alter type %q because %s uses it", d.Name, user))
 	}
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner"
@@ -180,8 +179,15 @@ func describeView(s *catalog.Snapshot, t *catalog.Table, table []string) (kind s
 	if kind, lines = "materialized view", table; !v.Materialized {
 		kind, lines = "view", slices.DeleteFunc(table[1:len(t.Columns)+1], func(l string) bool { return strings.Contains(l, ", hidden") })
 	}
-	return kind, append(lines, "as "+v.Query(s, expr.QuoteIdent), fmt.Sprintf("writable %v, check option %s", v.Writable, v.Check)+
+	return kind, append(lines, "as "+v.Query(s), fmt.Sprintf("writable %v, check option %s", v.Writable, v.Check)+
 		bindtest.Flags(map[string]bool{"populated": v.Populated, "invoker": v.Invoker, "barrier": v.Barrier}))
+}
+
+func conditionText(s *catalog.Snapshot, c *catalog.StoredExpr) string {
+	if c.Names == nil {
+		return c.Text
+	}
+	return c.Source().Query(s)
 }
 
 func describeRowSecurity(s *catalog.Snapshot, r *catalog.RowSecurity) (lines []string) {
@@ -194,10 +200,10 @@ func describeRowSecurity(s *catalog.Snapshot, r *catalog.RowSecurity) (lines []s
 			line += " " + roleName(s, role)
 		}
 		if p.Using != nil {
-			line += ", using " + p.Using.Text
+			line += ", using " + conditionText(s, p.Using)
 		}
 		if p.Check != nil {
-			line += ", with check " + p.Check.Text
+			line += ", with check " + conditionText(s, p.Check)
 		}
 		lines = append(lines, line+bindtest.Flags(map[string]bool{"restrictive": p.Restrictive}))
 	}

@@ -1,7 +1,6 @@
 package define
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -206,7 +205,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 		u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
 	}
 	if t.View != nil {
-		u.add(namedObjects(t.View.Uses), view)
+		u.add(u.usesOf(t.View.References()), view)
 	}
 	for i := range t.DeclaredChecks() {
 		u.add(u.usedByExprs(t.Checks[i].Expr), func() dependentObject { return u.checkDependent(t, i) })
@@ -236,13 +235,7 @@ func (u definitionUsage) addTable(t *catalog.Table) {
 // usedByPolicy returns the sequences and types that a row security policy uses, and the tables that it names as a
 // regclass.
 func (b *binder) usedByPolicy(p *catalog.RowSecurityPolicy) []objectUse {
-	uses := b.usedByExprs(conditionExprs(p.Using, p.Check)...)
-	for _, c := range []*catalog.StoredExpr{p.Using, p.Check} {
-		if c != nil {
-			uses = append(uses, namedObjects(c.Uses)...)
-		}
-	}
-	return uses
+	return b.usesOf(slices.Concat(p.Using.References(), p.Check.References()))
 }
 
 // dependencyOIDs returns the distinct OIDs in uses that belong to a table or definition of the current database.
@@ -258,13 +251,15 @@ func (b *binder) dependencyOIDs(uses []objectUse) (list []object.OID) {
 	return list
 }
 
-// namedObjects returns the types, routines, operators and regclass targets that a stored query text names.
-func namedObjects(names []catalog.NameReference) (list []objectUse) {
-	for _, name := range names {
-		if row := (datum.Type{OID: uint32(name.Type)}); row.IsTableRow() {
-			list = append(list, objectUse{oid: catalog.UserTypeOID(row)})
-		} else if id := cmp.Or(name.Type, name.Class, name.Routine, name.Collation); id != 0 {
-			list = append(list, objectUse{oid: id})
+// usesOf returns the objects behind references, without duplicates.
+func (b *binder) usesOf(references []catalog.Reference) (list []objectUse) {
+	for _, r := range references {
+		uses := []objectUse{{oid: r.OID}}
+		if r.OID == 0 {
+			uses = b.typeUses(r.Type)
+		}
+		if len(uses) > 0 && !slices.Contains(list, uses[0]) {
+			list = append(list, uses[0])
 		}
 	}
 	return list
@@ -309,27 +304,8 @@ func (b *binder) usedByDefault(c *catalog.Column) []objectUse {
 }
 
 // usedByExprs returns the types, routines, sequences and tables that the encoded expressions use, without duplicates.
-func (b *binder) usedByExprs(stored ...[]byte) (list []objectUse) {
-	anyExprNode(stored, func(x expr.Expr) bool {
-		uses := b.typeUses(x.Type())
-		switch x := x.(type) {
-		case *expr.Domain:
-			uses = b.typeUses(datum.Type{OID: x.OID, Mod: -1})
-		case *expr.RoutineCall:
-			uses = append(uses, objectUse{oid: object.OID(x.OID)})
-		case *expr.Const:
-			if (x.Typ.Is(datum.RegClass) || x.Typ.Is(datum.RegCollation)) && !x.Value.IsNull() {
-				uses = []objectUse{{oid: object.OID(x.Value.Int())}}
-			}
-		}
-		for _, use := range uses {
-			if !slices.Contains(list, use) {
-				list = append(list, use)
-			}
-		}
-		return false
-	})
-	return list
+func (b *binder) usedByExprs(stored ...[]byte) []objectUse {
+	return b.usesOf(catalog.ReferencesOf(stored...))
 }
 
 // alterTables returns the changes that remove the dependent parts in list from tables that are not dropped.

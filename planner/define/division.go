@@ -305,7 +305,7 @@ func cloneDivision(t *catalog.Table) {
 	if t.HasBound() {
 		bound := *t.Subtable.Bound
 		bound.In, bound.From, bound.To = slices.Clone(bound.In), slices.Clone(bound.From), slices.Clone(bound.To)
-		t.Subtable = &catalog.Subtable{Parent: t.Subtable.Parent, Bound: &bound}
+		t.Subtable = &catalog.Subtable{Parent: t.Subtable.Parent, Bound: &bound, Indexes: t.Subtable.Indexes}
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 )
 
 // enumRenamer implements ALTER TYPE ... RENAME VALUE. A stored enum value includes its label, so everything that
-// contains the value is rewritten: rows, the expressions of tables and domains, and view definitions.
+// contains the value is rewritten: rows, and the expressions of tables and domains. Stored
+// text looks up its labels when it is bound, provided that it is catalog.View.Bound.
 type enumRenamer struct {
 	*binder
 	enum     *catalog.Definition // the definition with the new label
@@ -79,7 +80,7 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.TypeRewrite) error {
 		_, err := r.inExpression(text, encoded)
 		return err
 	})
-	if err := cmp.Or(r.Budget.Interrupted(), inBounds, r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.triggers(a.table), r.view(a), r.rewriteRows(a)); err != nil || !r.found {
+	if err := cmp.Or(r.Budget.Interrupted(), inBounds, r.columns(a.table), r.inChecks(&a.table.Checks), r.indexes(a.table), r.policies(a), r.triggers(a.table), r.texts(a), r.rewriteRows(a)); err != nil || !r.found {
 		return err
 	}
 	for _, k := range t.ForeignKeys {
@@ -194,28 +195,24 @@ func (r *enumRenamer) indexes(t *catalog.Table) error {
 }
 
 func (r *enumRenamer) policies(a *tableAlterer) error {
-	return a.eachPolicyCondition(func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
-		if (*c).Names == nil {
-			return r.inCondition(c)
-		}
-		has, err := bind.HasOldLabel(r.Context, r.Config, a.base, *c, r.enum)
-		if has {
-			return pgerror.NotSupported("ALTER TYPE ... RENAME VALUE for a label that policy %q uses together with a subquery", p.Name).
-				WithHint("Drop the policy, and create it again afterwards.")
-		}
-		return err
-	})
+	return a.eachPolicyCondition(func(_ *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error { return r.inCondition(c) })
 }
 
-func (r *enumRenamer) view(a *tableAlterer) error {
-	if a.base.View == nil {
-		return nil
-	}
-	v, err := bind.RelabelView(r.Context, r.Config, a.base, r.enum)
-	if v != nil {
-		a.table.View, r.found = v, true
-	}
+// texts converts those texts of a table that an earlier release has stored with labels of the enum.
+func (r *enumRenamer) texts(a *tableAlterer) error {
+	converted, err := a.convertTexts(r.usesEnum)
+	r.found = r.found || converted
 	return err
+}
+
+// usesEnum reports whether a definition has a literal that contains a value of the enum.
+func (r *enumRenamer) usesEnum(m *bind.Bindings) bool {
+	for _, c := range m.Literals {
+		if r.Config.Catalog.TypesWithin(c.Typ)[r.enum.OID] != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (r *enumRenamer) inDefault(d **catalog.DefaultExpr) error {

@@ -431,7 +431,7 @@ func (b *binder) dropIndex(ctx context.Context, s *ast.DropIndex) (*plan.Plan, e
 	}
 	out := &plan.AlterTable{NoOp: true}
 	for i, a := range all {
-		if err := a.finishWithSubtables(ctx, recursion{}); err != nil {
+		if err := a.finishWithSubtables(ctx, recursion{cascade: s.Cascade}); err != nil {
 			return nil, err
 		}
 		switch {
@@ -533,9 +533,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, err
 	}
 	if s.Attach != nil {
-		if err := b.attachIndex(a.base, s.Name.Name, *s.Attach); err != nil {
-			return nil, err
-		}
+		return b.attachIndex(ctx, a.base, s.Name.Name, *s.Attach)
 	}
 	if err := a.alterIndexOptions(x, s); err != nil {
 		return nil, err
@@ -556,7 +554,7 @@ func (b *binder) alterIndex(ctx context.Context, s *ast.AlterIndex) (*plan.Plan,
 		a.table.RenameIndex(x, s.To.Name)
 		a.changed = true
 	}
-	return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finish(ctx)
+	return &plan.Plan{Tag: "ALTER INDEX", Root: a.plan}, a.finishWithSubtables(ctx, recursion{only: true})
 }
 
 // lookupIndex finds the index named n and returns a tableAlterer for its table. x is nil if n names the storage

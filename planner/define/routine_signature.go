@@ -164,7 +164,7 @@ func (b *binder) argumentDefault(e ast.Expr, t catalog.TypeRef) ([]byte, error) 
 		NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in DEFAULT expression"),
 		NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a DEFAULT expression")})
 	if err == nil {
-		x, err = b.resolveSequenceOIDs(x)
+		x, _, err = b.resolveSequenceOIDs(x)
 	}
 	switch {
 	case err != nil:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -11,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/deparse"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -106,21 +108,41 @@ func (a *tableAlterer) bindPolicyClauses(p *catalog.RowSecurityPolicy, roles []a
 		}
 	}
 	if using != nil {
-		if p.Using, err = a.binder.RowSecurityCondition(a.table, using); err != nil {
+		if p.Using, err = a.policyCondition(using); err != nil {
 			return err
 		}
 	}
 	if check != nil {
-		if p.Check, err = a.binder.RowSecurityCondition(a.table, check); err != nil {
+		if p.Check, err = a.policyCondition(check); err != nil {
 			return err
 		}
 	}
-	uses := a.binder.usedByPolicy(p)
+	a.binder.setPolicyDependencies(p)
+	return nil
+}
+
+// policyCondition binds a condition of a policy, and returns the form to store.
+func (a *tableAlterer) policyCondition(c *ast.Condition) (*catalog.StoredExpr, error) {
+	encoded, m, err := a.binder.RowSecurityCondition(a.table, c.Expr)
+	if err != nil {
+		return nil, err
+	}
+	if m == nil {
+		return &catalog.StoredExpr{Text: strings.TrimSpace(c.Text), Expr: encoded}, nil
+	}
+	stored, err := deparse.Store(m, catalog.StoredText{Table: a.table}, a.binder.Binder)
+	if err != nil {
+		return nil, err
+	}
+	return catalog.ConditionOf(stored), nil
+}
+
+func (b *binder) setPolicyDependencies(p *catalog.RowSecurityPolicy) {
+	uses := b.usedByPolicy(p)
 	for _, n := range p.Names() {
 		uses = append(uses, objectUse{oid: n.Table})
 	}
-	p.Dependencies = a.binder.dependencyOIDs(uses)
-	return nil
+	p.Dependencies = b.dependencyOIDs(uses)
 }
 
 // alterRowPolicy binds ALTER POLICY ... ON a table.

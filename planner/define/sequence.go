@@ -6,6 +6,8 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -366,7 +368,7 @@ func (b *binder) dropSequence(s *ast.DropSequence) (*plan.Plan, error) {
 // checkSequencesExist fails if a default names a sequence that neither exists nor is created by the statement.
 func (b *binder) checkSequencesExist() error {
 	for _, l := range b.namedSequences {
-		parts, _ := pgcatalog.SplitName(l.Text)
+		parts := splitName(l.Text)
 		if len(parts) > 0 && slices.ContainsFunc(b.newSequences, func(d *catalog.Definition) bool { return d.Name == parts[len(parts)-1] }) {
 			continue
 		}
@@ -377,22 +379,28 @@ func (b *binder) checkSequencesExist() error {
 	return nil
 }
 
-// resolveSequenceOIDs replaces the sequence names in a default with OIDs, because sequences can be renamed and
-// other sessions have other search paths. A sequence that the statement has yet to create keeps its name.
-func (b *binder) resolveSequenceOIDs(x expr.Expr) (expr.Expr, error) {
-	return expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) {
-		call, ok := x.(*expr.Call)
-		if !ok || !expr.TakesSequence(call.Fn.Name) {
-			return x, nil
+// resolveSequenceOIDs replaces the sequence names in a default with OIDs, because sequences can be renamed and other sessions
+// have other search paths. The sequences that the statement has yet to create are returned as catalog.DefaultExpr.NewSequences.
+func (b *binder) resolveSequenceOIDs(x expr.Expr) (_ expr.Expr, missing map[string]string, err error) {
+	missing = map[string]string{}
+	x, err = catalog.BindSequences(x, func(literal string) object.OID {
+		class, err := expr.ReadLiteral(literal, datum.RegClass, b.Config.Format)
+		if err == nil {
+			return object.OID(class.Int())
 		}
-		name, ok := call.Args[0].(*expr.Const)
-		if !ok || !name.Typ.Is(datum.Text) || name.Value.IsNull() {
-			return x, nil
+		if parts := splitName(literal); parts != nil {
+			missing[literal] = parts[len(parts)-1]
 		}
-		class, err := expr.ReadLiteral(name.Value.Text(), datum.RegClass, b.Config.Format)
-		if err != nil {
-			return x, b.Budget.Interrupted()
-		}
-		return expr.NewFunction(call.Fn.Name, append([]expr.Expr{expr.NewConst(class, datum.RegClass)}, call.Args[1:]...)...)
+		return 0
 	})
+	if len(missing) == 0 || !b.Config.Catalog.Cluster.Has(format.BoundDefinitions) {
+		missing = nil
+	}
+	return x, missing, cmp.Or(err, b.Budget.Interrupted())
+}
+
+// splitName returns the parts of a qualified name in a literal, or nil if it is malformed.
+func splitName(literal string) []string {
+	parts, _ := pgcatalog.SplitName(literal)
+	return parts
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/subtable"
 )
@@ -27,6 +26,7 @@ type recursion struct {
 	only    bool // the statement has ONLY
 	// createsTrigger means that the role needs the privilege TRIGGER on the subtables, instead of owning them.
 	createsTrigger bool
+	cascade        bool // the statement has CASCADE
 }
 
 // finishWithSubtables is like finish, but also changes the subtables at all levels. Those of a divided table always get a new
@@ -67,8 +67,10 @@ func (a *tableAlterer) followParent(parent *tableAlterer, r recursion) (recursio
 		if next.Division != nil && checkSubtable(next, a.table) != nil {
 			return r, cmp.Or(checkSubtablePlacement(next, a.table), errMustRecurse("constraint must be added to child tables too"))
 		}
+		a.setAttachedIndexes(a.keptAttachments(old, next))
 		return r, nil
 	}
+	a.cascade = r.cascade
 	r.actions = slices.DeleteFunc(withTriggerNames(old, r.actions), func(x ast.AlterAction) bool { return !a.repeats(old, x) })
 	if err := a.applyActions(r.actions); err != nil {
 		return r, err
@@ -218,46 +220,6 @@ func (d *tableBuilder) inheritChecks(old, next *catalog.Table) (err error) {
 	return nil
 }
 
-// inheritIndexes drops and adds indexes as the parent has. An index that was created with ON ONLY stays without a match.
-func (a *tableAlterer) inheritIndexes(old, next *catalog.Table) error {
-	var matched map[string]string
-	if old != nil {
-		matched = subtable.MatchIndexes(old, a.base)
-	}
-	kept := subtable.MatchIndexes(next, a.table)
-	for _, name := range slices.Sorted(maps.Values(matched)) {
-		if subtable.Source(kept, name) != "" || !a.table.HasIndex(name) {
-			continue
-		}
-		var err error
-		if i := slices.IndexFunc(a.table.Indexes, func(x catalog.Index) bool { return x.Name == name }); i >= 0 && !a.table.Indexes[i].Constraint {
-			err = a.removeIndex(i, false, "index "+name)
-		} else {
-			err = a.dropConstraint(&ast.DropConstraint{Name: ast.Ident{Name: name}})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for _, x := range subtable.Indexes(next) {
-		if kept[x.Name] != "" || old != nil && old.HasIndex(x.Name) && matched[x.Name] == "" {
-			continue
-		}
-		if err := a.likeIndex(&ast.LikeTable{}, next, x, columnMap(next, a.table)); err != nil {
-			return err
-		}
-		if !x.Constraint {
-			if err := a.chooseIndexStorage(&a.table.Indexes[len(a.table.Indexes)-1]); err != nil {
-				return err
-			}
-		}
-		if err := cmp.Or(a.addPendingUniques(), a.replaceHiddenKey()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // inheritForeignKeys adds the foreign keys of parent that the table lacks.
 func (d *tableBuilder) inheritForeignKeys(parent *catalog.Table) {
 	t, matches, columns := d.table, subtable.MatchForeignKeys(parent, d.table), subtable.Columns(parent, d.table)
@@ -385,7 +347,7 @@ func (a *tableAlterer) checkKeepsInherited(action ast.AlterAction) error {
 	}
 	inherits := func(constraint ast.Ident) bool {
 		return subtable.InheritsCheck(parent, constraint.Name) || t.HasBound() &&
-			(subtable.Source(subtable.MatchIndexes(parent, t), constraint.Name) != "" || subtable.Source(subtable.MatchForeignKeys(parent, t), constraint.Name) != "")
+			(subtable.Source(subtable.AttachedIndexes(parent, t), constraint.Name) != "" || subtable.Source(subtable.MatchForeignKeys(parent, t), constraint.Name) != "")
 	}
 	rejectIf := func(inherited bool, format string, args ...any) error {
 		if inherited {
@@ -456,40 +418,6 @@ func (a *tableAlterer) checkPlacementInHierarchy() error {
 	}
 	if parent := snap.ParentOf(a.table); parent != nil {
 		return checkSubtablePlacement(parent, a.table)
-	}
-	return nil
-}
-
-// inheritedIndex returns the name of the parent's index that the named index of t implements, or "" if there is none.
-func (b *binder) inheritedIndex(t *catalog.Table, name string) string {
-	if !t.HasBound() {
-		return ""
-	}
-	return subtable.Source(subtable.MatchIndexes(b.Config.Catalog.ParentOf(t), t), name)
-}
-
-// attachIndex handles ALTER INDEX ... ATTACH PARTITION. Indexes with the same definition are attached already, so it only checks.
-func (b *binder) attachIndex(parent *catalog.Table, name string, other ast.TableName) error {
-	a, _, err := b.lookupIndex(other, false)
-	if pgerror.HasCode(err, pgerror.UndefinedObject) {
-		return pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(other))
-	}
-	if err != nil {
-		return err
-	}
-	named := func(t *catalog.Table, name string) *catalog.Index {
-		list := subtable.Indexes(t)
-		return &list[slices.IndexFunc(list, func(x catalog.Index) bool { return x.Name == name })]
-	}
-	const message = "cannot attach index %q as a partition of index %q"
-	switch t := a.base; {
-	case parent.Division == nil:
-		return pgerror.New(pgerror.WrongObjectType, "ALTER action ATTACH PARTITION cannot be performed on relation %q", name)
-	case !t.HasBound() || t.Subtable.Parent != parent.OID:
-		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, message, other.Name, name).
-			WithDetail("Index %q is not an index on any partition of table %q.", other.Name, parent.Name)
-	case !subtable.Implements(parent, named(parent, name), t, named(t, other.Name)):
-		return pgerror.New(pgerror.InvalidObjectDefinition, message, other.Name, name).WithDetail("The index definitions do not match.")
 	}
 	return nil
 }

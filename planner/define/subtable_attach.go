@@ -180,6 +180,11 @@ func (d *tableBuilder) finishSubtable(ctx context.Context, parent *catalog.Table
 	if t.Division == nil && parent == nil {
 		return nil, nil
 	}
+	if t.HasBound() {
+		attached := make(map[string]string)
+		subtable.AttachEqualIndexes(attached, parent, t, func(*catalog.Index) bool { return true })
+		d.recordAttachedIndexes(attached)
+	}
 	listed := *t
 	listed.ID, listed.OID = math.MaxUint32, math.MaxUint32 // the table has none yet
 	snap := d.binder.catalogWith(&listed)

@@ -12,15 +12,33 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/deparse"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// viewQuery calls Binder.BindDefiningQuery, but first rejects a view text that is too large to store.
-func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, offset int, names []ast.Ident) ([]bind.QueryColumn, error) {
+// viewQuery binds the query that defines t, and returns its columns. If t is a view, it also stores the query in t.View.
+func (b *binder) viewQuery(t *catalog.Table, s *ast.Select, text string, names []ast.Ident) ([]bind.QueryColumn, error) {
 	if t.View != nil && len(text) > 4*maxDefinitionBytes { // the stored form can be shorter, as names become OIDs
 		return nil, errTooLarge(t, len(text))
 	}
-	return b.BindDefiningQuery(t, s, text, offset, names)
+	columns, m, err := b.BindDefiningQuery(t, s, names)
+	if err != nil || t.View == nil {
+		return columns, err
+	}
+	stored, err := deparse.Store(m, catalog.StoredText{Table: t}, b.Binder)
+	if err != nil {
+		return nil, err
+	}
+	t.View = withQuery(t.View, stored)
+	return columns, nil
+}
+
+// withQuery returns a copy of v with a result of deparse.Store as its query.
+func withQuery(v, stored *catalog.View) *catalog.View {
+	next := *v
+	next.Text, next.Uses, next.Names, next.Bound = stored.Text, stored.Uses, stored.Names, stored.Bound
+	next.Zone, next.DateOrder, next.IntervalStyle = "", 0, 0
+	return &next
 }
 
 // createView binds CREATE VIEW.
@@ -33,7 +51,7 @@ func (b *binder) createView(ctx context.Context, s *ast.CreateView) (*plan.Plan,
 	if err := viewOptions(t.View, s.Options, s.Check); err != nil {
 		return nil, err
 	}
-	columns, err := b.viewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
+	columns, err := b.viewQuery(t, s.Query, s.Text, s.Columns)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +121,7 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 		p.Root = &plan.CreateTable{Spec: catalog.TableSpec{Table: t}, Exists: true}
 		return p, nil
 	}
-	columns, err := b.viewQuery(t, s.Query, s.Text, s.Offset, s.Columns)
+	columns, err := b.viewQuery(t, s.Query, s.Text, s.Columns)
 	if err != nil {
 		return nil, err
 	}

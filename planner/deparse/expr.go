@@ -1,241 +1,244 @@
 package deparse
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
 )
 
-// rebind binds an expression again. Each subexpression that this package formats itself is replaced by a node that
-// holds its formatted text (see verbatimPart).
-func (w *queryWriter) rebind(e ast.Expr) expr.Expr {
-	x, err := w.m.Rebind(e, w.verbatimPart)
-	if err != nil {
-		w.fail(err)
-		return expr.NewNull()
+// level says how tightly an expression binds. It is PostgreSQL's precedence, except that unusual operators have a lower level
+// and so get parentheses.
+type level int
+
+const (
+	levelOr level = iota
+	levelAnd
+	levelNot
+	levelTest // comparisons, IS, IN, BETWEEN, LIKE, ANY, COLLATE and prefix operators
+	levelOperator
+	levelAdd
+	levelMultiply
+	levelPower
+	levelSign
+	levelPrimary
+)
+
+// value formats an expression in the writer's style.
+func (w *writer) value(e ast.Expr) string {
+	if w.pretty {
+		return w.boundText(w.rebind(e), nil)
 	}
-	return x
+	return w.exact(e)
 }
 
-func (w *queryWriter) text(x expr.Expr, err error) string {
-	if err != nil {
-		return w.fail(err)
+// converted is like value. The pretty form also shows the implicit cast to a type.
+func (w *writer) converted(e ast.Expr, to datum.Type) string {
+	if w.pretty {
+		return w.boundText(expr.Coerce(w.rebind(e), to.WithMod(-1), expr.Implicit))
 	}
-	return w.limitSize(expr.DefinitionWithCasts(x, w.names))
+	return w.exact(e)
 }
 
-func (w *queryWriter) value(e ast.Expr) string { return w.text(w.rebind(e), nil) }
-
-// converted formats an expression with its implicit cast to a type.
-func (w *queryWriter) converted(e ast.Expr, to datum.Type) string {
-	return w.text(expr.Coerce(w.rebind(e), to.WithMod(-1), expr.Implicit))
+func (w *writer) condition(e ast.Expr) string {
+	if w.pretty {
+		return w.boundText(expr.CoerceBool(w.rebind(e), ""))
+	}
+	return w.exact(e)
 }
 
-// item formats an output column. An untyped literal is shown with a cast to its inferred type.
-func (w *queryWriter) item(e ast.Expr, of datum.Type) string {
-	x := w.rebind(e)
-	if x.Type() == datum.Unknown {
-		return w.text(expr.Coerce(x, of, expr.Implicit))
+// exact formats an expression with the structure of its syntax tree.
+func (w *writer) exact(e ast.Expr) string { return w.operand(e, levelOr) }
+
+// operand is like exact, but adds parentheses unless the expression has at least the given level.
+func (w *writer) operand(e ast.Expr, least level) string {
+	if w.err != nil {
+		return ""
 	}
-	return w.text(x, nil)
+	text, own := w.operation(w.usual(e))
+	if own < least {
+		text = "(" + text + ")"
+	}
+	return w.limitSize(text)
 }
 
-func (w *queryWriter) condition(e ast.Expr) string { return w.text(expr.CoerceBool(w.rebind(e), "")) }
-
-// verbatimPart formats a subexpression and returns a verbatim node with its text. It returns nil for subexpressions
-// that package expr formats.
-func (w *queryWriter) verbatimPart(e ast.Expr) (expr.Expr, error) {
-	was := w.m.Bound[e]
-	if was == nil || w.err != nil {
-		return nil, w.err
+// usual returns the usual notation for e.
+func (w *writer) usual(e ast.Expr) ast.Expr {
+	for w.m.Equivalents[e] != nil { // as from (t).f to t.f, and from there to f(t)
+		e = w.m.Equivalents[e]
 	}
-	var text string
-	kind, not := expr.VerbatimCall, false
+	return e
+}
+
+// primary formats an expression that needs no parentheses.
+func (w *writer) primary(e ast.Expr) string {
 	switch e := e.(type) {
+	case *ast.Param:
+		return "$" + strconv.Itoa(e.Number)
 	case *ast.ColumnRef:
-		if len(w.m.Columns[e]) != 1 {
-			return nil, errUnsupported
-		}
-		w.columns++
-		text, kind = w.column(w.m.Columns[e][0]), expr.VerbatimColumn
-	case *ast.Case:
-		text = w.caseExpr(e, was.Type())
-	case *ast.Grouping:
-		text = "GROUPING(" + joinFormatted(e.Args, w.value) + ")"
-	case *ast.Call:
-		if _, computed := was.(*expr.Column); !computed { // only calls that a separate plan stage computes are formatted here
-			return nil, nil
-		}
-		text = w.call(e)
-	case *ast.Subquery:
-		text, kind = w.subquery(e.Query), expr.VerbatimQuery
-	case *ast.ArraySubquery:
-		text, kind = "ARRAY"+w.subquery(e.Query), expr.VerbatimQuery
+		return w.name(e)
 	case *ast.Exists:
-		text, kind = "(EXISTS "+w.subquery(e.Query)+")", expr.VerbatimQuery
-	case *ast.In:
-		if e.Query == nil {
-			return nil, nil
+		return "(EXISTS " + w.subquery(e.Query) + ")"
+	case *ast.Subquery:
+		return w.subquery(e.Query)
+	case *ast.ArraySubquery:
+		return "ARRAY" + w.subquery(e.Query)
+	case *ast.Case:
+		return w.caseExpr(e)
+	case *ast.Coalesce:
+		return "COALESCE(" + commaList(w, e.Args, w.exact) + ")"
+	case *ast.NullIf:
+		return "NULLIF(" + w.exact(e.L) + ", " + w.exact(e.R) + ")"
+	case *ast.MinMax:
+		return when(e.Least, "LEAST") + when(!e.Least, "GREATEST") + "(" + commaList(w, e.Args, w.exact) + ")"
+	case *ast.Cast:
+		return w.castOperand(e, levelPrimary) + "::" + w.typeName(e.Type)
+	case *ast.Call:
+		return w.call(e)
+	case *ast.Value:
+		return strings.ToUpper(e.Name) + when(e.Precision >= 0, "("+strconv.Itoa(e.Precision)+")")
+	case *ast.Row:
+		return when(e.Explicit || len(w.fields(e.Args)) < 2, "ROW") + "(" + w.fieldList(e.Args) + ")"
+	case *ast.Array:
+		return "ARRAY[" + commaList(w, e.Elems, w.exact) + "]"
+	case *ast.Subscript:
+		if _, isName := w.usual(e.X).(*ast.ColumnRef); isName {
+			return w.exact(e.X) + w.indexes(e.Indexes)
 		}
-		text, kind, not = w.subqueryComparison(e.X, "=", false, e.Query), expr.VerbatimQuery, e.Not
-	case *ast.AnyAll:
-		if e.Query == nil {
-			return nil, nil
+		return "(" + w.exact(e.X) + ")" + w.indexes(e.Indexes)
+	case *ast.Field:
+		name, renamed := w.m.Fields[e]
+		if !renamed {
+			name = e.Name
 		}
-		text, kind = w.subqueryComparison(e.X, e.Op.Name, e.All, e.Query), expr.VerbatimQuery
+		return "(" + w.exact(e.X) + ")." + expr.QuoteIdent(name)
+	case *ast.Default:
+		return "DEFAULT"
+	case *ast.Grouping:
+		return "GROUPING(" + commaList(w, e.Args, w.value) + ")"
+	case *ast.CurrentOf:
+		return "CURRENT OF " + expr.QuoteIdent(e.Cursor)
+	}
+	return w.unknown(e)
+}
+
+// name formats a reference to a column, to a whole row, or to an argument of the routine.
+func (w *writer) name(e *ast.ColumnRef) string {
+	v, isArgument := w.m.Arguments[e]
+	if !isArgument {
+		if w.m.Columns[e] == nil {
+			return w.unknown(e)
+		}
+		text, _ := w.column(w.m.Columns[e])
+		return text
+	}
+	if len(v.Path) == 0 && !w.m.HasItems() {
+		return expr.QuoteIdent(v.Name)
+	}
+	text := qualified(w.routine, v.Name)
+	if len(v.Path) > 0 && w.stored == nil { // PostgreSQL accepts only one field without parentheses
+		text = "(" + text + ")"
+	}
+	for _, field := range v.Path {
+		text += "." + expr.QuoteIdent(field)
+	}
+	return text
+}
+
+// fields returns a list of values with its stars expanded.
+func (w *writer) fields(list []ast.Expr) (fields []ast.Expr) {
+	for _, e := range list {
+		for _, it := range w.expanded([]ast.SelectItem{{Expr: e}}) {
+			fields = append(fields, it.Expr)
+		}
+	}
+	return fields
+}
+
+// fieldList formats the values of a row.
+func (w *writer) fieldList(list []ast.Expr) string {
+	return commaList(w, w.fields(list), w.listElement)
+}
+
+// listElement formats an expression for a list in which t.* would be expanded.
+func (w *writer) listElement(e ast.Expr) string {
+	if ref, ok := e.(*ast.ColumnRef); ok && w.m.Columns[ref] != nil && w.m.Columns[ref].IsRow() {
+		return w.wholeRow(w.m.Columns[ref].Item)
+	}
+	return w.exact(e)
+}
+
+func (w *writer) indexes(list []ast.Index) string {
+	optional := func(e ast.Expr) string {
+		if e == nil {
+			return ""
+		}
+		return w.exact(e)
+	}
+	return strings.Join(formatAll(w, list, func(i ast.Index) string {
+		switch {
+		case i.Field != nil:
+			return "." + quoted(*i.Field)
+		case i.Slice:
+			return "[" + optional(i.Lower) + ":" + optional(i.Upper) + "]"
+		}
+		return "[" + w.exact(i.At) + "]"
+	}), "")
+}
+
+// literal formats a constant. A string gets a cast unless it is stored, because the session that reads the text may see more
+// overloads than the definition did.
+func (w *writer) literal(l *ast.Literal) string {
+	if c := w.m.Literals[l]; c != nil && w.stored == nil && !c.Typ.IsPseudo() {
+		return w.bareLiteral(l) + "::" + w.typeText(c.Typ.WithMod(-1))
+	}
+	return w.bareLiteral(l)
+}
+
+func (w *writer) bareLiteral(l *ast.Literal) string {
+	switch c := w.m.Literals[l]; {
+	case l.Kind == ast.Null:
+		return "NULL"
+	case l.Kind == ast.Bits:
+		return "B" + sqlquote.Literal(l.Text)
+	case l.Kind == ast.HexBits:
+		return "X" + sqlquote.Literal(l.Text)
+	case l.Kind != ast.String:
+		return l.Text
+	case c == nil || c.Typ.IsString():
+		return sqlquote.Literal(l.Text)
 	default:
-		return nil, nil
+		return w.constant(c)
 	}
-	w.parts++
-	x := expr.NewVerbatim(w.parts, was.Type(), text, kind)
-	if not {
-		return expr.NewNot(x)
-	}
-	return x, w.err
 }
 
-// subquery formats a subquery within an expression.
-func (w *queryWriter) subquery(s *ast.Select) string {
-	around := w.unnamed
-	defer func() { w.unnamed = around }()
-	w.unnamed = s
-	return "(" + w.query(s, nil) + ")"
-}
-
-// subqueryComparison formats an IN, ANY or ALL comparison of a value or row with a subquery.
-func (w *queryWriter) subqueryComparison(e ast.Expr, op string, all bool, s *ast.Select) string {
-	var left string
-	_, types := w.m.Output(s)
-	if row, ok := e.(*ast.Row); ok {
-		left = "(" + joinFormatted(row.Args, w.value) + ")"
-	} else if len(types) == 1 {
-		x, err := expr.NewOperator(op, w.rebind(e), expr.NewColumn(0, types[0], ""))
-		if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 {
-			left = w.text(call.Args[0], err)
-			if _, converted := call.Args[0].(*expr.Cast); !converted && needsParentheses(e) {
-				left = "(" + left + ")"
-			}
-		}
+// castOperand formats the operand of a cast, which gives a string literal its type.
+func (w *writer) castOperand(e *ast.Cast, least level) string {
+	if l, ok := e.X.(*ast.Literal); ok && l.Kind == ast.String {
+		return w.bareLiteral(l)
 	}
-	switch {
-	case left == "":
-		return w.fail(errUnsupported)
-	case all:
-		op += " ALL"
-	case op == "=":
-		op = "IN"
-	default:
-		op += " ANY"
-	}
-	return "(" + left + " " + op + " " + w.subquery(s) + ")"
-}
-
-// needsParentheses reports whether PostgreSQL puts an expression in parentheses when it is compared with a subquery. It
-// omits them only around names, constants and expressions that are written like function calls.
-func needsParentheses(e ast.Expr) bool {
-	switch e.(type) {
-	case *ast.ColumnRef, *ast.Literal, *ast.Value, *ast.Call, *ast.Cast, *ast.Coalesce, *ast.NullIf, *ast.MinMax, *ast.Case, *ast.Array, *ast.Subscript:
-		return false
-	}
-	return true
+	return w.operand(e.X, least)
 }
 
 // caseExpr formats a CASE expression.
-func (w *queryWriter) caseExpr(e *ast.Case, of datum.Type) string {
+func (w *writer) caseExpr(e *ast.Case) string {
+	of := w.m.Bound[e].Type()
 	text := w.line(0) + "CASE"
 	w.indent += itemIndent
-	var operand expr.Expr
 	if e.Operand != nil {
-		x, err := expr.ResolveUnknown(w.rebind(e.Operand))
-		if operand, text = x, text+" "+w.text(x, err); err != nil {
-			return ""
-		}
+		text += " " + w.caseOperand(e.Operand)
 	}
-	for _, b := range e.Whens {
-		text += w.line(0) + "WHEN " + w.whenClause(operand, b.Cond) + " THEN " + w.converted(b.Result, of)
-	}
-	if text += w.line(0) + "ELSE "; e.Else != nil {
-		text += w.converted(e.Else, of)
-	} else {
-		text += w.text(expr.Coerce(expr.NewNull(), of.WithMod(-1), expr.Implicit))
+	text += strings.Join(formatAll(w, e.Whens, func(b ast.When) string {
+		return w.line(0) + "WHEN " + w.whenClause(e.Operand, b.Cond) + " THEN " + w.converted(b.Result, of)
+	}), "")
+	if e.Else != nil {
+		text += w.line(0) + "ELSE " + w.converted(e.Else, of)
+	} else if w.pretty {
+		text += w.line(0) + "ELSE " + w.boundText(expr.Coerce(expr.NewNull(), of.WithMod(-1), expr.Implicit))
 	}
 	w.indent -= itemIndent
 	return text + w.line(0) + "END"
-}
-
-// whenClause formats the condition of a WHEN clause or, if the CASE has an operand, the value that the operand is
-// compared with.
-func (w *queryWriter) whenClause(operand expr.Expr, e ast.Expr) string {
-	if operand == nil {
-		return w.condition(e)
-	}
-	value := w.rebind(e)
-	x, _ := expr.NewOperator("=", operand, value)
-	if call, ok := x.(*expr.Call); ok && len(call.Args) == 2 && value.Type() == datum.Unknown {
-		value = call.Args[1]
-	}
-	return w.text(value, nil)
-}
-
-// call formats a call of an aggregate, a window function or a set-returning function.
-func (w *queryWriter) call(e *ast.Call) string {
-	if e.ArgNames != nil || e.Variadic || e.Special {
-		return w.fail(errUnsupported)
-	}
-	args := make([]expr.Expr, len(e.Args))
-	for i := range args {
-		args[i] = w.rebind(e.Args[i])
-	}
-	out := &selectList{casts: map[string]string{}}
-	name := w.names.FunctionName(e.Name)
-	if id := w.m.Routines[e]; id != 0 {
-		name = w.names.RoutineName(uint32(id))
-	} else if a, err := expr.NewAggregate(e.Name, e.Star, args, nil, false, nil); err == nil && len(a.Args) == len(args) {
-		for i, x := range a.Args {
-			out.casts[w.text(args[i], nil)], args[i] = w.text(x, nil), x
-		}
-	}
-	text := name + "(" + when(e.Distinct, "DISTINCT ") + when(e.Star, "*") + joinFormatted(args, func(x expr.Expr) string { return w.text(x, nil) })
-	if e.OrderBy != nil {
-		text += when(e.WithinGroup, ") WITHIN GROUP (") + when(!e.WithinGroup, " ") + "ORDER BY " + w.order(e.OrderBy, out)
-	}
-	if text += ")"; e.Filter != nil {
-		text += " FILTER (WHERE " + w.condition(e.Filter) + ")"
-	}
-	switch {
-	case e.Over == nil:
-		return text
-	case e.Over.Name != "":
-		return text + " OVER " + expr.QuoteIdent(e.Over.Name)
-	}
-	return text + " OVER " + w.window(e.Over)
-}
-
-func (w *queryWriter) window(x *ast.Window) string {
-	var parts []string
-	if x.Base != "" {
-		parts = append(parts, expr.QuoteIdent(x.Base))
-	}
-	if x.PartitionBy != nil {
-		parts = append(parts, "PARTITION BY "+joinFormatted(x.PartitionBy, func(e ast.Expr) string { return w.key(e, nil) }))
-	}
-	if x.OrderBy != nil {
-		parts = append(parts, "ORDER BY "+w.order(x.OrderBy, nil))
-	}
-	if x.Frame != ast.NoFrame {
-		parts = append(parts, [...]string{"", "RANGE", "ROWS", "GROUPS"}[x.Frame]+" BETWEEN "+w.frameBound(x.Start)+" AND "+w.frameBound(x.End)+
-			[...]string{"", " EXCLUDE CURRENT ROW", " EXCLUDE GROUP", " EXCLUDE TIES"}[x.Exclude])
-	}
-	return "(" + strings.Join(parts, " ") + ")"
-}
-
-// frameBound formats the start or end of a window frame.
-func (w *queryWriter) frameBound(b ast.Bound) string {
-	words := [...]string{"UNBOUNDED PRECEDING", " PRECEDING", "CURRENT ROW", " FOLLOWING", "UNBOUNDED FOLLOWING"}[b.Kind]
-	if b.Offset == nil {
-		return words
-	}
-	return w.value(b.Offset) + words
 }

@@ -1,103 +1,84 @@
 package deparse
 
 import (
-	"cmp"
-	"slices"
-	"strconv"
-
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 )
 
-// assignAliases assigns aliases that are unique in the current scope to a FROM item and the items nested in it.
-func (w *queryWriter) assignAliases(e ast.TableExpr) {
-	var wanted string
+// fromList formats the items of FROM or USING, which nameFromList has named.
+func (w *writer) fromList(list []ast.TableExpr) string { return w.list(formatAll(w, list, w.from)) }
+
+func (w *writer) from(e ast.TableExpr) string {
 	switch e := e.(type) {
 	case *ast.Table:
-		wanted = cmp.Or(e.Alias, w.tableName(e))
+		return w.table(e, "")
 	case *ast.DerivedTable:
-		wanted = e.Alias
+		return when(e.Lateral, "LATERAL ") + "(" + w.query(e.Query, nil) + ")" + w.aliasClause(w.m.Item(e), false)
 	case *ast.TableFunc:
-		wanted = cmp.Or(e.Alias, ast.SelectItem{Expr: e.Call}.Name())
-	case *ast.Join:
-		w.assignAliases(e.Left)
-		w.assignAliases(e.Right)
-		wanted = e.Alias
-	}
-	name := wanted
-	for n := 1; name != "" && slices.Contains(w.aliasesInScope, name); n++ {
-		name = wanted + "_" + strconv.Itoa(n)
-	}
-	w.aliases[e], w.aliasesInScope = name, append(w.aliasesInScope, name)
-}
-
-// tableName returns the current name of a table, without its schema.
-func (w *queryWriter) tableName(e *ast.Table) string {
-	if t := w.m.Tables[e]; t != nil {
-		return t.Name
-	}
-	return e.Name.Name
-}
-
-func (w *queryWriter) column(r bind.ColumnOrigin) string {
-	name := "*"
-	if r.Name != "" {
-		name = expr.QuoteIdent(r.Name)
-	}
-	if alias := w.aliases[r.From]; alias != "" {
-		return expr.QuoteIdent(alias) + "." + name
-	}
-	return name
-}
-
-// alias formats the alias of a FROM item. If columns is true, it includes the column aliases.
-func (w *queryWriter) alias(e ast.TableExpr, columns bool) string {
-	if w.aliases[e] == "" {
-		return w.fail(errUnsupported)
-	}
-	return " " + expr.QuoteIdent(w.aliases[e]) + when(columns, "("+joinFormatted(w.m.Names[e], expr.QuoteIdent)+")")
-}
-
-func (w *queryWriter) from(e ast.TableExpr) string {
-	switch e := e.(type) {
-	case *ast.Table:
-		name := when(e.Name.Schema != "" && e.Name.Schema != "pg_catalog", expr.QuoteIdent(e.Name.Schema)+".") + expr.QuoteIdent(e.Name.Name)
-		if t := w.m.Tables[e]; t != nil {
-			name = when(e.Only, "ONLY ") + w.names.TableName(t)
-		} else if sequence := w.m.Sequences[e]; sequence != 0 {
-			name = w.names.ClassName(sequence)
-		}
-		if e.Alias == "" && w.aliases[e] == w.tableName(e) {
-			return name
-		}
-		return name + w.alias(e, e.Columns != nil)
-	case *ast.DerivedTable:
-		return when(e.Lateral, "LATERAL ") + "(" + w.query(e.Query, nil) + ")" + w.alias(e, e.Columns != nil)
-	case *ast.TableFunc:
-		if call, ok := e.Call.(*ast.Call); ok && e.ColumnDefs == nil {
-			before := w.columns
-			text := w.call(call)
-			return when(e.Lateral || w.columns > before, "LATERAL ") + text + when(e.Ordinality, " WITH ORDINALITY") + w.alias(e, true)
-		}
+		return w.tableFunction(e)
 	case *ast.Join:
 		return w.limitSize(w.join(e))
 	}
-	return w.fail(errUnsupported)
+	return w.unknown(e)
 }
 
-func (w *queryWriter) join(e *ast.Join) string {
-	if e.UsingAlias != "" {
-		return w.fail(errUnsupported)
+// table formats a named relation. as is the text before its alias.
+func (w *writer) table(e *ast.Table, as string) string {
+	item := w.m.Item(e)
+	aliased := e.Alias != "" || w.aliases[item] != w.ownName(e) || w.needed[item] > 0
+	return when(e.Only, "ONLY ") + w.relationName(e, aliased) + when(aliased, as+w.aliasClause(item, false))
+}
+
+func (w *writer) tableFunction(e *ast.TableFunc) string {
+	before := w.references
+	var text string
+	if e.RowsFrom == nil {
+		text = w.functionInFrom(e.Call)
+	} else {
+		text = "ROWS FROM(" + commaList(w, e.RowsFrom, func(f ast.TableFunc) string {
+			return w.functionInFrom(f.Call) + when(f.ColumnDefs != nil, " AS "+w.columnDefinitions(f.ColumnDefs))
+		}) + ")"
 	}
+	text = when(e.Lateral || w.references > before, "LATERAL ") + text + when(e.Ordinality, " WITH ORDINALITY")
+	if e.ColumnDefs != nil {
+		return text + " " + expr.QuoteIdent(w.aliases[w.m.Item(e)]) + w.columnDefinitions(e.ColumnDefs)
+	}
+	return text + w.aliasClause(w.m.Item(e), w.pretty)
+}
+
+func (w *writer) functionInFrom(e ast.Expr) string {
+	switch e := w.usual(e).(type) {
+	case *ast.Call:
+		return w.call(e)
+	case *ast.Cast: // the grammar has no :: here
+		return "CAST(" + w.castOperand(e, levelOr) + " AS " + w.typeName(e.Type) + ")"
+	}
+	return w.value(e)
+}
+
+func (w *writer) columnDefinitions(list []ast.ColumnDef) string {
+	return "(" + commaList(w, list, func(c ast.ColumnDef) string {
+		text := expr.QuoteIdent(c.Name) + " " + w.typeName(c.Type)
+		if c.Collation != nil {
+			text += " COLLATE " + w.collationName(*c.Collation)
+		}
+		return text
+	}) + ")"
+}
+
+func (w *writer) join(e *ast.Join) string {
 	left, right, on := w.from(e.Left), w.from(e.Right), ""
 	if inner, ok := e.Right.(*ast.Join); ok && inner.Alias == "" {
 		right = "(" + right + ")"
 	}
 	words := [...]string{" JOIN ", " LEFT JOIN ", " RIGHT JOIN ", " FULL JOIN ", " JOIN "}[e.Kind]
-	switch merged := w.m.Merged[e]; {
+	switch merged := w.m.Merged(e); {
 	case merged != nil:
-		on = " USING (" + joinFormatted(merged, expr.QuoteIdent) + ")"
+		on = " USING (" + commaList(w, merged.Columns, func(c *bind.FromColumn) string { return expr.QuoteIdent(c.Name) }) + ")"
+		if alias := w.aliases[merged]; alias != "" {
+			on += " AS " + expr.QuoteIdent(alias)
+		}
 	case e.On != nil:
 		on = " ON " + w.condition(e.On)
 	case words == " JOIN ":
@@ -109,5 +90,5 @@ func (w *queryWriter) join(e *ast.Join) string {
 	if e.Alias == "" {
 		return text
 	}
-	return "(" + text + ")" + w.alias(e, e.Columns != nil)
+	return "(" + text + ")" + w.aliasClause(w.m.Item(e), false)
 }

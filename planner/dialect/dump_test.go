@@ -49,7 +49,7 @@ func dumpStruct(v reflect.Value) []string {
 		switch {
 		case field.Type == reflect.TypeFor[ast.Pos]():
 			head += fmt.Sprintf("@%d", value.Int())
-		case value.IsZero(), field.Type == reflect.TypeFor[ast.Span]():
+		case value.IsZero():
 		case value.Kind() == reflect.Bool:
 			parts = append(parts, []string{field.Name})
 		default:

@@ -65,7 +65,7 @@ func (p *parser) binary(minPrecedence int, basic bool) (ast.Expr, error) {
 	if err := p.enter(1); err != nil {
 		return nil, err
 	}
-	outer, first := p.depth, p.tok()
+	outer := p.depth
 	left, err := p.prefix(basic)
 	for err == nil {
 		level := p.infixLevel(basic)
@@ -76,17 +76,9 @@ func (p *parser) binary(minPrecedence int, basic bool) (ast.Expr, error) {
 		if err = p.enter(1); err == nil {
 			left, err = p.infix(left, level, basic)
 		}
-		if b, ok := left.(*ast.Binary); ok && err == nil {
-			b.Span = p.spanSince(first)
-		}
 	}
 	p.depth = outer - 1
 	return left, err
-}
-
-// spanSince returns the span from a token to the last one that was consumed.
-func (p *parser) spanSince(first *lexer.Token) ast.Span {
-	return ast.Span{First: first.Char, Last: p.toks[p.i-1].Char}
 }
 
 // prefix parses an operand together with its prefix operators.
@@ -99,7 +91,7 @@ func (p *parser) prefix(basic bool) (ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return p.applySign(t, x), nil
+		return applySign(t, x), nil
 	case t.Kind == lexer.KindOp, t.IsWord("operator") && p.peek(1).IsSymbol("("):
 		op, err := p.operatorName()
 		if err != nil {
@@ -118,7 +110,7 @@ func (p *parser) prefix(basic bool) (ast.Expr, error) {
 }
 
 // applySign applies a unary + or - to x. A minus sign is folded into a numeric literal, as in gram.y's doNegate.
-func (p *parser) applySign(t *lexer.Token, x ast.Expr) ast.Expr {
+func applySign(t *lexer.Token, x ast.Expr) ast.Expr {
 	if l, ok := x.(*ast.Literal); ok && t.Text == "-" && (l.Kind == ast.Integer || l.Kind == ast.Numeric) {
 		text := "-" + l.Text
 		if l.Text[0] == '-' {
@@ -126,7 +118,7 @@ func (p *parser) applySign(t *lexer.Token, x ast.Expr) ast.Expr {
 		}
 		return &ast.Literal{Pos: at(t), Kind: l.Kind, Text: text}
 	}
-	return &ast.Unary{Pos: at(t), Op: ast.Operator{Pos: at(t), Name: t.Text}, X: x, Span: p.spanSince(t)}
+	return &ast.Unary{Pos: at(t), Op: ast.Operator{Pos: at(t), Name: t.Text}, X: x}
 }
 
 // infixLevel returns the precedence level of the next token, or 0 if the token is not an infix or postfix operator.

@@ -103,7 +103,7 @@ func (s *skeleton) fetchCount() (ast.Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return s.applySign(t, x), nil
+		return applySign(t, x), nil
 	}
 	return s.primary()
 }

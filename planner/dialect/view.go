@@ -45,7 +45,7 @@ func (p *parser) createView() (ast.Statement, error) {
 			return nil, err
 		}
 	}
-	if v.Query, v.Text, v.Offset, err = p.definingQuery(); err != nil {
+	if v.Query, v.Text, err = p.definingQuery(); err != nil {
 		return nil, err
 	}
 	if recursive {
@@ -71,7 +71,7 @@ func (p *parser) recursiveView(v *ast.CreateView) error {
 		names[i] = sqlquote.Ident(c.Name)
 	}
 	view, columns := sqlquote.Ident(v.Name.Name), strings.Join(names, ", ")
-	v.Text, v.Offset = "WITH RECURSIVE "+view+" ("+columns+") AS ("+v.Text+") SELECT "+columns+" FROM "+view, 0
+	v.Text = "WITH RECURSIVE " + view + " (" + columns + ") AS (" + v.Text + ") SELECT " + columns + " FROM " + view
 	stmt, err := Parse(p.canceler.ctx, v.Text)
 	if q, ok := stmt.(*ast.Select); ok {
 		v.Query = q
@@ -87,20 +87,19 @@ func (p *parser) nameAndColumns() (name ast.TableName, columns []ast.Ident, err 
 	return name, columns, err
 }
 
-// definingQuery parses AS and the query that defines a relation. It also returns the query's text and character
-// offset.
-func (p *parser) definingQuery() (q *ast.Select, text string, offset int, err error) {
+// definingQuery parses AS and the query that defines a relation. It also returns the query's text.
+func (p *parser) definingQuery() (q *ast.Select, text string, err error) {
 	if err = p.expectWord("as"); err != nil {
-		return nil, "", 0, err
+		return nil, "", err
 	}
 	if !p.atSelect() {
-		return nil, "", 0, p.syntaxError()
+		return nil, "", p.syntaxError()
 	}
 	start := p.i
 	if q, err = p.selectStatement(); err != nil {
-		return nil, "", 0, err
+		return nil, "", err
 	}
-	return q, p.textSince(start), int(p.toks[start].Char) - 1, nil
+	return q, p.textSince(start), nil
 }
 
 // createTableAs parses the rest of CREATE TABLE ... AS, starting at the optional column list.
@@ -149,7 +148,7 @@ func (p *parser) createMaterializedView() (ast.Statement, error) {
 
 // queryWithData parses AS query [WITH [NO] DATA].
 func (p *parser) queryWithData(a *ast.CreateTableAs) (_ ast.Statement, err error) {
-	if a.Query, a.Text, a.Offset, err = p.definingQuery(); err != nil {
+	if a.Query, a.Text, err = p.definingQuery(); err != nil {
 		return nil, err
 	}
 	a.Empty = p.noData()

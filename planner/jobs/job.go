@@ -69,6 +69,8 @@ type Session interface {
 	Query(ctx context.Context, sql string) error
 	// Execute runs a plan without checking privileges or firing triggers.
 	Execute(ctx context.Context, p *plan.Plan) error
+	// ConvertDefinition runs the plan of define.Convert. It waits at most lockTimeout for a table.
+	ConvertDefinition(ctx context.Context, id object.OID, lockTimeout time.Duration) error
 	// Advise completes the input with the measurements of the database, and passes it to advise.
 	Advise(ctx context.Context, advise func(context.Context, advisor.Input) (*advisor.Advice, error), in advisor.Input) (*advisor.Advice, error)
 	// Counters returns the cumulative statistics of the database, summed over the nodes that respond.

@@ -153,24 +153,29 @@ func (s *Source) defaultDependencies(class, object uint32, d *catalog.DefaultExp
 	return s.exprDependencies(class, object, d.Expr)
 }
 
-// exprDependencies returns the dependencies of an object on the functions that an encoded expression calls, and on the
-// relations and functions that its constants name.
-func (s *Source) exprDependencies(class, object uint32, encoded []byte) (list []dependency) {
-	x, err := expr.Decode(encoded)
-	if err != nil {
-		return nil
-	}
-	expr.Walk(x, func(e expr.Expr) bool {
-		switch c, ok := e.(*expr.Const); {
-		case !ok || c.Value.IsNull():
-		case c.Typ.Is(datum.RegClass) && s.class(oidOf(c.Value)) != nil:
-			list = append(list, dependency{class, object, 0, classRelation, oidOf(c.Value), 0, "n"})
-		case (c.Typ.Is(datum.RegProc) || c.Typ.Is(datum.RegProcedure)) && s.overload(catalog.RoutineClass, oidOf(c.Value)) != nil:
-			list = append(list, dependency{class, object, 0, procRelation, oidOf(c.Value), 0, "n"})
+// exprDependencies returns the dependencies of an object on what an encoded expression uses.
+func (s *Source) exprDependencies(class, oid uint32, encoded []byte) []dependency {
+	return s.referenceDependencies(class, oid, catalog.ReferencesOf(encoded))
+}
+
+// referenceDependencies returns the dependencies of an object on the existing objects that it names.
+func (s *Source) referenceDependencies(class, oid uint32, references []catalog.Reference) (list []dependency) {
+	for _, r := range references {
+		on := dependency{class: class, object: oid, on: uint32(r.OID), kind: "n"}
+		switch d := s.definition(r.OID); {
+		case r.Implied:
+		case r.OID == 0 && s.Type(r.Type) != nil:
+			on.onClass, on.on = typeRelation, r.Type.OID
+		case s.class(on.on) != nil:
+			on.onClass = classRelation
+		case d != nil:
+			on.onClass = catalogOIDOf(d.Class)
 		}
-		return true
-	})
-	return append(list, callDependencies(class, object, encoded)...)
+		if on.onClass != 0 {
+			list = append(list, on)
+		}
+	}
+	return list
 }
 
 // serverDependencies returns the dependencies that involve extensions.

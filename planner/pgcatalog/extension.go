@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
-// FunctionName implements catalog.NameFormatter and expr.ExtensionNames.
+// FunctionName implements expr.ExtensionNames.
 func (s *Source) FunctionName(name string) string {
 	if name == "gen_random_uuid" { // also exists in pg_catalog
 		return name

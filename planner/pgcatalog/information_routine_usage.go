@@ -51,7 +51,7 @@ func infoViewRoutineUsage(r *rowEmitter) {
 func infoCheckRoutineUsage(r *rowEmitter) {
 	emit := func(schema string, checks []catalog.CheckConstraint) {
 		for _, c := range checks {
-			for _, used := range r.usedRoutines(callDependencies(constraintRelation, 0, c.Expr)) {
+			for _, used := range r.usedRoutines(r.exprDependencies(constraintRelation, 0, c.Expr)) {
 				r.setQualifiedName("constraint", schema, c.Name)
 				r.setSpecificNameOf(used)
 				r.emit()

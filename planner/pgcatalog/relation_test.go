@@ -53,7 +53,8 @@ func testSource(t *testing.T) *Source {
 		Database: catalog.Database, Tables: []catalog.PublishedTable{{Table: account.OID, Columns: []int{0}}}, Schemas: []object.OID{catalog.PublicSchema},
 	}})
 	var indexes SnapshotIndexCache
-	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics, StatisticsSummary: testStatistics}}
+	asStored := func(_ *Source, t catalog.StoredText, _ bool) (string, error) { return t.AsStored(), nil }
+	return &Source{SnapshotIndex: indexes.Of(snap), Session: Session{Deparse: asStored, Path: []object.OID{catalog.CatalogSchema, catalog.PublicSchema}, Database: "app", Statistics: testStatistics, StatisticsSummary: testStatistics}}
 }
 
 // addTestDefinitions adds routines, an operator, a composite type and a collation.

@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
@@ -68,7 +67,7 @@ func (r *rowEmitter) userProcs() {
 		r.set("procost", datum.NewFloat(cmp.Or(f.Cost, defaultCost)))
 		r.set("prosrc", text(sourceOf(f)))
 		if f.Body != nil {
-			r.set("prosqlbody", text(r.standardBody(f)))
+			r.setComputed("prosqlbody", func() (datum.Datum, error) { return r.standardBody(f) })
 		}
 		if f.Aggregate != nil {
 			r.set("procost", datum.NewFloat(1))
@@ -92,8 +91,16 @@ func sourceOf(f *catalog.Routine) string {
 }
 
 // standardBody returns the standard body of a routine with the current names of its objects.
-func (s *Source) standardBody(f *catalog.Routine) string {
-	return f.Body.Definition(f.Name, s.storedText)
+func (s *Source) standardBody(f *catalog.Routine) (datum.Datum, error) {
+	var body strings.Builder
+	for _, statement := range f.Texts() {
+		sql, err := s.storedText(statement, false)
+		if err != nil || !f.Body.Atomic {
+			return text(sql), err
+		}
+		body.WriteString(" " + sql + ";\n")
+	}
+	return text("BEGIN ATOMIC\n" + body.String() + "END"), nil
 }
 
 func stringArray(elem datum.Type, list []string) datum.Datum {
@@ -284,30 +291,6 @@ func (s *Source) overloadDependencies(d *catalog.Definition) []dependency {
 	for _, f := range functions {
 		if f.OID != 0 {
 			add(dependency{class, oid, 0, procRelation, uint32(f.OID), 0, "n"})
-		}
-	}
-	return list
-}
-
-// callDependencies returns the dependencies of an object on the user-defined functions that an encoded expression
-// calls.
-func callDependencies(class, oid uint32, encoded []byte) (list []dependency) {
-	for _, call := range expr.StoredRoutines(encoded) {
-		if d := (dependency{class, oid, 0, procRelation, call.OID, 0, "n"}); !slices.Contains(list, d) {
-			list = append(list, d)
-		}
-	}
-	return list
-}
-
-// nameDependencies returns the dependencies of an object on the routines, operators and collations that its stored
-// text names.
-func (s *Source) nameDependencies(class, oid uint32, uses []catalog.NameReference) (list []dependency) {
-	for _, u := range uses {
-		if on := s.Definitions.Get(cmp.Or(u.Routine, u.Collation)); on != nil {
-			if d := (dependency{class, oid, 0, catalogOIDOf(on.Class), uint32(on.OID), 0, "n"}); !slices.Contains(list, d) {
-				list = append(list, d)
-			}
 		}
 	}
 	return list

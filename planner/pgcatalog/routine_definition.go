@@ -51,7 +51,7 @@ func routineStandardBody(s *Source, d *catalog.Definition, _ []datum.Datum) (dat
 	if d.Routine.Body == nil {
 		return datum.Null, nil
 	}
-	return text(s.standardBody(d.Routine)), nil
+	return s.standardBody(d.Routine)
 }
 
 // routineVisible implements pg_function_is_visible.
@@ -133,7 +133,8 @@ func routineDefinition(s *Source, d *catalog.Definition, _ []datum.Datum) (datum
 		fmt.Fprintf(&b, " SET %s TO %s\n", expr.QuoteIdent(name), settingLiterals(name, value))
 	}
 	if f.Body != nil {
-		return text(b.String() + s.standardBody(f) + "\n"), nil
+		body, err := s.standardBody(f)
+		return text(b.String() + body.Text() + "\n"), err
 	}
 	return text(b.String() + "AS " + sqlquote.DollarQuoted(f.Source, f.Kind.String()) + "\n"), nil
 }

@@ -20,7 +20,7 @@ func (s *Source) overload(class catalog.ObjectClass, oid uint32) *catalog.Defini
 }
 
 // OverloadVisible reports whether the search path finds a routine or an operator by its unqualified name and its
-// argument types. It implements catalog.NameFormatter.
+// argument types.
 func (s *Source) OverloadVisible(d *catalog.Definition) bool {
 	name := d.FullName()
 	for _, name.Schema = range s.Path {

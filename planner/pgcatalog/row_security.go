@@ -27,9 +27,7 @@ func pgPolicy(r *rowEmitter) {
 			}
 			r.set("polroles", datum.NewArray(datum.OID, roles))
 			for column, cond := range map[string]*catalog.StoredExpr{"polqual": p.Using, "polwithcheck": p.Check} {
-				if cond != nil {
-					r.set(column, r.conditionOf(c.table, cond, func(x []byte) string { return nodeTree(x, "") }))
-				}
+				r.setCondition(column, c.table, cond, func(x []byte) string { return nodeTree(x, "") })
 			}
 			if !r.emit() {
 				return
@@ -53,9 +51,7 @@ func pgPolicies(r *rowEmitter) {
 			r.set("roles", r.roleNames(p.Roles))
 			r.set("cmd", text(p.Command.String()))
 			for column, cond := range map[string]*catalog.StoredExpr{"qual": p.Using, "with_check": p.Check} {
-				if cond != nil {
-					r.set(column, r.conditionOf(c.table, cond, func(x []byte) string { return r.encodedExprText(x, false) }))
-				}
+				r.setCondition(column, c.table, cond, func(x []byte) string { return r.encodedExprText(x, false) })
 			}
 			if !r.emit() {
 				return
@@ -64,17 +60,18 @@ func pgPolicies(r *rowEmitter) {
 	}
 }
 
-// conditionOf returns the text of a row security condition. A condition with subqueries is stored as text.
-// Any other condition is formatted by show.
-func (s *Source) conditionOf(t *catalog.Table, c *catalog.StoredExpr, show func(encoded []byte) string) datum.Datum {
-	if c.Names == nil {
-		return text(show(c.Expr))
-	}
-	source := c.Source()
-	if s.PolicyText != nil {
-		source = s.PolicyText(t, c)
-	}
-	return text("(" + s.storedText(source) + ")")
+// setCondition sets a column to a row security condition of t, which may be nil. show formats a condition without subqueries.
+func (r *rowEmitter) setCondition(column string, t *catalog.Table, c *catalog.StoredExpr, show func(encoded []byte) string) {
+	r.setComputed(column, func() (datum.Datum, error) {
+		switch {
+		case c == nil:
+			return datum.Null, nil
+		case c.Names == nil:
+			return text(show(c.Expr)), nil
+		}
+		sql, err := r.storedText(catalog.StoredText{View: c.Source(), Table: t}, false)
+		return text(sql), err
+	})
 }
 
 func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
@@ -92,13 +89,9 @@ func (s *Source) roleNames(roles []object.RoleID) datum.Datum {
 func (s *Source) policyDependencies(t *catalog.Table, i int) []dependency {
 	p, oid := &t.Security.Policies[i], partOID(t, firstPolicy+subobjectNumber(i))
 	list := []dependency{{policyRelation, oid, 0, classRelation, uint32(t.OID), 0, "a"}}
-	for _, c := range [...]*catalog.StoredExpr{p.Using, p.Check} {
-		if c == nil {
-			continue
-		}
+	for _, c := range p.Conditions() {
 		list = append(list, columnDependencies(policyRelation, oid, uint32(t.OID), expr.StoredColumns(c.Expr), "n")...)
-		list = append(list, callDependencies(policyRelation, oid, c.Expr)...)
-		list = append(list, s.nameDependencies(policyRelation, oid, c.Uses)...)
+		list = append(list, s.referenceDependencies(policyRelation, oid, c.References())...)
 		for k, n := range c.Names {
 			if k > 0 && len(n.Used) == 0 {
 				list = append(list, dependency{policyRelation, oid, 0, classRelation, uint32(n.Table), 0, "n"})

@@ -183,7 +183,7 @@ func (r *rowEmitter) set(column string, v datum.Datum) {
 // emit yields the current row if the scan wants it, and resets it to the default values. It returns false if the
 // consumer wants no more rows.
 func (r *rowEmitter) emit() bool {
-	if r.ended {
+	if r.ended || r.err != nil {
 		return false
 	}
 	r.scan.Examined++

@@ -62,11 +62,9 @@ type Session struct {
 	LockState func() (LockState, error)
 	// AvailableLocks returns those of all locks that can be listed without a long wait. It may be nil.
 	AvailableLocks func() ([]advisory.LockInfo, []TableLock)
-	// Deparse pretty-prints the query of a view as PostgreSQL does, and returns false if it cannot. It is nil if
-	// pretty-printing is not available.
-	Deparse func(view *catalog.Table) (query string, ok bool)
-	// PolicyText returns a row security condition with subqueries, with the current names for the row of its table. It may be nil.
-	PolicyText func(t *catalog.Table, condition *catalog.StoredExpr) *catalog.View
+	// Deparse prints a stored text with the names of source. If pretty is true, the text is the query of a view, and is spelled
+	// as in PostgreSQL if possible.
+	Deparse func(source *Source, text catalog.StoredText, pretty bool) (string, error)
 	// ViewColumns returns the columns of a view's query, with the table columns that they come from. It may be nil.
 	ViewColumns func(snap *catalog.Snapshot, view *catalog.Table) ([]session.Column, error)
 	// Placements selects the tables whose placement the session sees. If it is nil, ExplicitPlacements applies.

@@ -74,7 +74,7 @@ func statisticsDefinition(s *Source, d *catalog.Definition, t *catalog.Table) da
 	if len(kinds) < len(catalog.StatisticsKinds()) {
 		sql += " (" + strings.Join(kinds, ", ") + ")"
 	}
-	return text(sql + " ON " + columnNames(t, d.Statistics.Columns) + " FROM " + s.TableName(t))
+	return text(sql + " ON " + columnNames(t, d.Statistics.Columns) + " FROM " + s.className(uint32(t.OID)))
 }
 
 // statisticsColumns implements pg_get_statisticsobjdef_columns.

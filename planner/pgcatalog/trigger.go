@@ -236,7 +236,7 @@ func (s *Source) triggerDependencies(t *catalog.Table, g *catalog.Trigger) []dep
 	if g.When == nil {
 		return list
 	}
-	list = append(list, callDependencies(triggerRelation, oid, g.When.Expr)...)
+	list = append(list, s.exprDependencies(triggerRelation, oid, g.When.Expr)...)
 	listed := map[int]bool{catalog.WholeRow: true}
 	for _, slot := range expr.StoredColumns(g.When.Expr) {
 		if column, _ := catalog.TriggerColumn(slot); !listed[column] {

@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/dialect/lexer"
 )
 
@@ -23,24 +21,35 @@ func (r *rowEmitter) views(kind byte) (list []*classRow) {
 	return list
 }
 
-// storedText prints a view's query, a row security condition or a statement of a standard body from its tokens, with
-// the current names of its objects. A name is schema-qualified if the session's search path would not find it otherwise.
-func (s *Source) storedText(v *catalog.View) string {
-	return lexer.Reprint(v.Definition(s.Snapshot, s, expr.QuoteIdent))
+// storedText prints a view's query, a row security condition or a statement of a standard body.
+func (s *Source) storedText(t catalog.StoredText, pretty bool) (string, error) {
+	sql, err := s.Deparse(s, t, pretty)
+	if err != nil {
+		return "", err
+	}
+	return sql[:len(sql)-len(strings.TrimLeft(sql, " "))] + lexer.Reprint(sql), nil
 }
 
 // viewDefinition returns the query of a view.
-func (s *Source) viewDefinition(t *catalog.Table) string { return " " + s.storedText(t.View) + ";" }
-
-// TableName implements catalog.NameFormatter.
-func (s *Source) TableName(t *catalog.Table) string {
-	return s.qualified(t.Schema, t.Name, s.visible(s.class(uint32(t.OID))))
+func (s *Source) viewDefinition(t *catalog.Table, pretty bool) (datum.Datum, error) {
+	sql, err := s.storedText(catalog.StoredText{View: t.View, Table: t}, pretty)
+	return text(sql + ";"), err
 }
 
-// ClassName implements catalog.NameFormatter.
-func (s *Source) ClassName(id object.OID) string { return s.className(uint32(id)) }
+// setComputed sets a column that is costly to compute, if the scan needs it. An error ends the scan at the next emit.
+func (r *rowEmitter) setComputed(column string, compute func() (datum.Datum, error)) {
+	if r.err == nil && r.needs(column) {
+		var v datum.Datum
+		v, r.err = compute()
+		r.set(column, v)
+	}
+}
 
-// TypeName implements catalog.NameFormatter.
+func (r *rowEmitter) setViewDefinition(column string, t *catalog.Table) {
+	r.setComputed(column, func() (datum.Datum, error) { return r.viewDefinition(t, false) })
+}
+
+// TypeName returns the name of a user-defined type, qualified if the search path requires it.
 func (s *Source) TypeName(d *catalog.Definition) string {
 	return s.qualified(d.Schema, d.Name, s.typeVisible(d))
 }
@@ -58,32 +67,7 @@ func getViewDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if c == nil || c.table == nil || c.table.View == nil {
 		return datum.Null, nil
 	}
-	return text(s.shownQuery(c.table, len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()))), nil
-}
-
-// shownQuery returns the query of a view. It is deparsed if pretty is set or its tokens are outdated. Otherwise, and if
-// deparsing fails, it is printed from its tokens.
-func (s *Source) shownQuery(t *catalog.Table, pretty bool) string {
-	if s.Deparse != nil && (pretty || s.selectsRenamedField(t.View)) {
-		if query, ok := s.Deparse(t); ok {
-			return query + ";"
-		}
-	}
-	return s.viewDefinition(t)
-}
-
-// selectsRenamedField reports whether a view may select a renamed column from a value of a table's row type.
-func (s *Source) selectsRenamedField(v *catalog.View) bool {
-	return slices.ContainsFunc(v.Names[1:], func(n catalog.ReferencedTable) bool {
-		t := s.TableByOID(n.Table)
-		if t == nil || !slices.ContainsFunc(n.Used, func(i int) bool { return t.Columns[i].Name != n.Columns[i] }) {
-			return false
-		}
-		return n.Name == "" || slices.ContainsFunc(v.Uses, func(u catalog.NameReference) bool {
-			d := s.Definitions.Get(u.Routine)
-			return d != nil && d.Routine != nil && d.Routine.Returns.Type.Is(t.RowType())
-		})
-	})
+	return s.viewDefinition(c.table, len(a) > 1 && (a[1].Kind() != datum.KindBool || a[1].Bool()))
 }
 
 // ruleDefinition implements pg_get_ruledef. Only views have rules.
@@ -94,7 +78,8 @@ func ruleDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	}
 	pretty := len(a) > 1 && a[1].Bool()
 	name := s.qualified(t.Schema, t.Name, pretty && s.visible(s.class(uint32(t.OID))))
-	return text("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + name + " DO INSTEAD " + s.shownQuery(t, pretty)), nil
+	query, err := s.viewDefinition(t, pretty)
+	return text("CREATE RULE \"_RETURN\" AS\n    ON SELECT TO " + name + " DO INSTEAD " + query.Text()), err
 }
 
 // viewOptions returns a view's options as they are written in CREATE VIEW ... WITH, or NULL if it has none.
@@ -121,7 +106,7 @@ func pgViews(r *rowEmitter) {
 		r.set("schemaname", text(r.SchemaName(c.schema)))
 		r.set("viewname", text(c.name))
 		r.set("viewowner", text(r.roleName(r.ownerOf(c))))
-		r.set("definition", text(r.viewDefinition(c.table)))
+		r.setViewDefinition("definition", c.table)
 		if !r.emit() {
 			return
 		}
@@ -136,7 +121,7 @@ func pgMatviews(r *rowEmitter) {
 		r.set("matviewowner", text(r.roleName(r.ownerOf(c))))
 		r.set("hasindexes", datum.NewBool(len(c.table.Indexes) > 0))
 		r.set("ispopulated", datum.NewBool(c.table.View.Populated))
-		r.set("definition", text(r.viewDefinition(c.table)))
+		r.setViewDefinition("definition", c.table)
 		if !r.emit() {
 			return
 		}
@@ -156,13 +141,10 @@ func pgRewrite(r *rowEmitter) {
 		r.set("ev_enabled", text("O"))
 		r.set("is_instead", yes)
 		r.set("ev_qual", text("<>"))
-		if r.needs("ev_action") {
+		r.setComputed("ev_action", func() (datum.Datum, error) {
 			action, err := r.ruleAction(c.table)
-			if r.err = err; err != nil {
-				return
-			}
-			r.set("ev_action", text(action))
-		}
+			return text(action), err
+		})
 		if !r.emit() {
 			return
 		}
@@ -199,15 +181,9 @@ func (s *Source) viewDependencies(t *catalog.Table) []dependency {
 
 // queryDependencies returns the dependencies of an object on what a view's query or a statement of a standard body uses.
 func (s *Source) queryDependencies(class, oid uint32, v *catalog.View) []dependency {
-	list := s.nameDependencies(class, oid, v.Uses)
-	for _, u := range v.Uses {
-		if u.Type != 0 {
-			list = append(list, dependency{class, oid, 0, typeRelation, uint32(u.Type), 0, "n"})
-		}
-		if u.Class != 0 && u.Class != v.Names[0].Table {
-			list = append(list, dependency{class, oid, 0, classRelation, uint32(u.Class), 0, "n"})
-		}
-	}
+	list := slices.DeleteFunc(s.referenceDependencies(class, oid, v.References()), func(d dependency) bool {
+		return d.onClass == classRelation && d.on == uint32(v.Names[0].Table)
+	})
 	for _, n := range v.Names[1:] {
 		if len(n.Used) == 0 || n.Written {
 			list = append(list, dependency{class, oid, 0, classRelation, uint32(n.Table), 0, "n"})
@@ -219,29 +195,12 @@ func (s *Source) queryDependencies(class, oid uint32, v *catalog.View) []depende
 			}
 			list = append(list, dependency{class, oid, 0, constraintRelation, key, 0, "n"})
 		}
-		if of := s.TableByOID(n.Table); n.Written && of != nil {
-			for _, constraint := range s.arbiterConstraints(v, of) {
-				list = append(list, dependency{class, oid, 0, constraintRelation, constraint, 0, "n"})
+		for i, of := 0, s.TableByOID(n.Table); n.Written && of != nil && i < len(of.Indexes); i++ {
+			if slices.ContainsFunc(v.Uses, func(u catalog.NameReference) bool { return u.Arbiter == of.Indexes[i].OID }) {
+				list = append(list, dependency{class, oid, 0, constraintRelation, constraintOID(&of.Indexes[i]), 0, "n"})
 			}
 		}
 		list = append(list, columnDependencies(class, oid, uint32(n.Table), n.Used, "n")...)
-	}
-	return list
-}
-
-// arbiterConstraints returns the OIDs of the constraints of t that a statement of a standard body names in ON CONFLICT ON
-// CONSTRAINT. The catalog has these names only in the statement's text.
-func (s *Source) arbiterConstraints(v *catalog.View, t *catalog.Table) (list []uint32) {
-	tokens, _ := lexer.Tokens(context.Background(), v.AsWritten()) // the text was valid when it was stored
-	for i := 2; i < len(tokens); i++ {
-		if !tokens[i-2].IsWord("on") || !tokens[i-1].IsWord("constraint") {
-			continue
-		}
-		for oid, name := range constraintsOf(s.Snapshot, t) {
-			if name == tokens[i].Text {
-				list = append(list, oid)
-			}
-		}
 	}
 	return list
 }
@@ -254,7 +213,7 @@ func infoViews(r *rowEmitter) {
 		}
 		r.setRelationName("table", c)
 		if r.owns(c) {
-			r.set("view_definition", text(r.viewDefinition(c.table)))
+			r.setViewDefinition("view_definition", c.table)
 		}
 		r.set("check_option", text(strings.ToUpper(c.table.View.Check.String())))
 		r.set("is_updatable", yesOrNo(c.table.View.Writable != nil))

@@ -34,7 +34,7 @@ func Parse(ctx context.Context, r *catalog.Routine) (*Program, error) {
 	}
 	for _, v := range r.Body.Each() {
 		p.label = v.Names[0].Name
-		p.statements = append(p.statements, &routine.Statement{SQL: catalog.AsQuery(v.AsWritten()), Conflict: routine.UseColumn, Stored: v})
+		p.statements = append(p.statements, &routine.Statement{SQL: catalog.AsQuery(v.AsStored()), Conflict: routine.UseColumn, Stored: v})
 	}
 	if n := len(p.statements); n > 0 && !r.ReturnsSet && !r.Returns.Type.Is(datum.Void) {
 		p.statements[n-1].MaxRows = 1

@@ -4,6 +4,6 @@
 // A [Node] is a table with its subtables at all levels. [Node.Route] finds the subtable of a row, and [Node.Prune] finds those
 // that a condition may match. [Condition] builds the constraint that keeps a subtable's rows within its bound.
 //
-// The catalog does not link the parts of a subtable to those of its parent. [Columns], [MatchIndexes] and [MatchForeignKeys]
-// compare the two descriptors instead.
+// A subtable records which of its indexes are attached to those of its parent; see [AttachedIndexes]. [Columns] and
+// [MatchForeignKeys] compare the two descriptors instead.
 package subtable

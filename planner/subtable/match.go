@@ -58,74 +58,7 @@ func SameExpr(parent *catalog.Table, ofParent []byte, sub *catalog.Table, ofSub 
 	return err == nil && other == nil && expr.Same(x, y)
 }
 
-// Indexes returns the indexes of t that clients see, including that of a primary key that is the storage key.
-func Indexes(t *catalog.Table) (list []catalog.Index) {
-	if len(t.PrimaryKey) > 0 && !t.HiddenKey() {
-		key := catalog.Index{Name: t.KeyName, Method: "btree", Unique: true, Constraint: true, Primary: true}
-		for _, c := range t.PrimaryKey {
-			key.Keys = append(key.Keys, catalog.IndexKey{Column: c, Type: t.Columns[c].Type})
-		}
-		list = append(list, key)
-	}
-	for i := range t.Indexes {
-		if !t.Indexes[i].IsCompanion() {
-			list = append(list, t.Indexes[i])
-		}
-	}
-	return list
-}
-
-// MatchIndexes maps the name of each index of a divided table to that of the index that implements it in a direct subtable.
-// An index that was created with ON ONLY may have no match.
-func MatchIndexes(parent, sub *catalog.Table) map[string]string {
-	matches, unused := make(map[string]string), Indexes(sub)
-	// Constraints choose first, and a primary key before all, because they accept fewer indexes.
-	for _, constraints := range []bool{true, false} {
-		for _, x := range Indexes(parent) {
-			if x.Constraint != constraints {
-				continue
-			}
-			i := slices.IndexFunc(unused, func(y catalog.Index) bool { return x.Constraint == y.Constraint && Implements(parent, &x, sub, &y) })
-			if i < 0 {
-				i = slices.IndexFunc(unused, func(y catalog.Index) bool { return Implements(parent, &x, sub, &y) })
-			}
-			if i >= 0 {
-				matches[x.Name] = unused[i].Name
-				unused = slices.Delete(unused, i, i+1)
-			}
-		}
-	}
-	return matches
-}
-
-// Implements reports whether index y of sub has the definition of index x of parent. An index that another statement is
-// still building does not count.
-func Implements(parent *catalog.Table, x *catalog.Index, sub *catalog.Table, y *catalog.Index) bool {
-	columns := Columns(parent, sub)
-	sameExpr := func(a, b *catalog.StoredExpr) bool {
-		return a == nil && b == nil || a != nil && b != nil && SameExpr(parent, a.Expr, sub, b.Expr)
-	}
-	sameKey := func(a, b catalog.IndexKey) bool {
-		sameOrder := a.Operators == b.Operators && a.Descending == b.Descending && a.NullsFirst == b.NullsFirst &&
-			catalog.SameCollation(a.Collation, b.Collation) && a.UserCollation == b.UserCollation
-		return sameOrder && sameExpr(a.Value, b.Value) && (a.Column < 0 || columns[a.Column] == b.Column)
-	}
-	sameKind := x.Method == y.Method && x.Unique == y.Unique && !y.IsExclusion() && x.NullsNotDistinct == y.NullsNotDistinct &&
-		x.Deferrable == y.Deferrable && (y.Constraint || !x.Constraint)
-	isUnfinished := y.Building && y.Entries != 0
-	return sameKind && !isUnfinished && slices.EqualFunc(x.Keys, y.Keys, sameKey) && sameExpr(x.Where, y.Where) &&
-		slices.Equal(Renumber(x.Include, columns), y.Include)
-}
-
-// IsComplete reports whether the subtables at all levels implement the named index of t.
-func IsComplete(snap *catalog.Snapshot, t *catalog.Table, index string) bool {
-	return t.Division == nil || !slices.ContainsFunc(snap.Subtables(t), func(sub *catalog.Table) bool {
-		match, ok := MatchIndexes(t, sub)[index]
-		return !ok || !IsComplete(snap, sub, match)
-	})
-}
-
-// MatchForeignKeys is like MatchIndexes for foreign keys.
+// MatchForeignKeys maps the name of each foreign key of a divided table to that of the first equal key of a subtable.
 func MatchForeignKeys(parent, sub *catalog.Table) map[string]string {
 	matches, unused, columns := make(map[string]string), slices.Clone(sub.DeclaredForeignKeys()), Columns(parent, sub)
 	for _, k := range parent.DeclaredForeignKeys() {

@@ -22,7 +22,8 @@ var layers = map[string][][]string{
 		{"logical", "pgcatalog", "plpgsql", "sqlroutine", "validate"},
 		{"optimize", "activity", "privileges", "settings", "status"},
 		{"bind", "plancache", "execute", "advisor"},
-		{"define", "deparse", "backups", "rewrite"},
+		{"deparse"},
+		{"define", "backups", "rewrite"},
 		{"jobs"},
 		// The parts of a session.
 		{"prepared"},

@@ -1,7 +1,6 @@
 package expr
 
 import (
-	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -249,11 +248,22 @@ func (e *Const) format(p *printer) {
 		p.put(sqlquote.Literal(e.Value.Text()))
 		return
 	}
-	text := sqlfn.ShortText(nil, e.Value, typ)
-	if typ.IsOIDAlias() && p.names != nil {
-		text = cmp.Or(p.names.NameOf(typ, uint32(e.Value.Int())), text)
+	p.put(sqlquote.Literal(sqlfn.ShortText(&sqlfn.Env{Format: &datum.Format{Names: p.names}}, e.Value, typ)), "::", p.sqlType(typ))
+}
+
+// TypeText returns the name of a type in a form that parses back to the same type. names may be nil if t is built in.
+func TypeText(t datum.Type, names datum.CatalogNames) string {
+	return (&printer{names: names}).sqlType(t)
+}
+
+// OperatorText returns the text of the built-in operator for the given operands, of which left is nil for a prefix operator. The
+// operator of an extension is qualified as names requires. If there is no such operator, it returns name and false.
+func OperatorText(name string, left, right Expr, names datum.CatalogNames) (text string, exists bool) {
+	x, err := NewOperator(name, left, right)
+	if c, ok := x.(*Call); ok {
+		return (&printer{names: names}).operator(name, c.Fn), true
 	}
-	p.put(sqlquote.Literal(text), "::", p.sqlType(typ))
+	return name, err == nil
 }
 
 // sqlType returns the name of a type in a form that parses back to the same type.
@@ -311,7 +321,7 @@ func (c *Call) format(p *printer) {
 		p.close()
 	case c.Op != "" && len(c.Args) == 1:
 		p.open()
-		p.put(c.Op, " ")
+		p.put(p.operator(c.Op, c.Fn), " ")
 		p.operand(c.Args[0], c)
 		p.close()
 	case isCollationCall(c):

@@ -1,0 +1,156 @@
+package define
+
+import (
+	"context"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/deparse"
+	"github.com/ssmr/ssmr/planner/plan"
+)
+
+// Definitions from before format.BoundDefinitions look up some names each time that they are used. Converting one binds it as a
+// reader would, and stores the result.
+
+// Unconverted returns the OIDs of the tables, views and routines of all databases that Convert would change.
+func Unconverted(snap *catalog.Snapshot) (list []object.OID) {
+	isOld := func(text catalog.StoredText) bool { return !text.Bound }
+	for t := range snap.Tables.Values() {
+		if slices.ContainsFunc(t.Texts(), isOld) || bindOwnSequences(snap, cloneColumns(t)) {
+			list = append(list, t.OID)
+		}
+	}
+	for d := range snap.Definitions.Values() {
+		if slices.ContainsFunc(d.Routine.Texts(), isOld) {
+			list = append(list, d.OID)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+func cloneColumns(t *catalog.Table) *catalog.Table {
+	return &catalog.Table{OID: t.OID, Schema: t.Schema, Columns: slices.Clone(t.Columns)}
+}
+
+// Convert returns the plan that converts a result of Unconverted, or nil if it needs none. Names in literals are looked up in
+// c.SearchPath.
+func Convert(ctx context.Context, id object.OID, c bind.Config) (*plan.Plan, error) {
+	b := &binder{Binder: bind.New(ctx, c)}
+	p, err := b.convert(ctx, id)
+	if p == nil && err == nil {
+		return nil, nil
+	}
+	return b.Finish(p, err)
+}
+
+func (b *binder) convert(ctx context.Context, id object.OID) (*plan.Plan, error) {
+	snap, all := b.Config.Catalog, func(*bind.Bindings) bool { return true }
+	if t := snap.TableByOID(id); t != nil {
+		b.Names.DependOnTable(t)
+		a := newTableAlterer(b, t)
+		converted, err := a.convertTexts(all)
+		if a.changed = bindOwnSequences(snap, a.table) || converted; !a.changed || err != nil {
+			return nil, err
+		}
+		return &plan.Plan{Tag: "ALTER TABLE", Root: a.plan}, a.finishWithSubtables(ctx, recursion{})
+	}
+	old := snap.Definitions.Get(id)
+	if old == nil || old.Routine == nil {
+		return nil, nil
+	}
+	d := *old
+	if converted, err := b.convertBody(&d, all); !converted || err != nil {
+		return nil, err
+	}
+	return &plan.Plan{Tag: "ALTER ROUTINE", Root: &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}}}, nil
+}
+
+// convertText returns the canonical form of a text. It returns nil if the text has that form already, or is not wanted.
+func (b *binder) convertText(text catalog.StoredText, wanted func(*bind.Bindings) bool) (*catalog.View, error) {
+	if text.Bound {
+		return nil, nil
+	}
+	m, err := bind.Describe(b.Context, text, b.Config)
+	if err != nil || !wanted(m) {
+		return nil, err
+	}
+	if err := b.Config.Catalog.Cluster.Require(format.BoundDefinitions, "this change of an object that a view, policy or routine uses"); err != nil {
+		return nil, err
+	}
+	return deparse.Store(m, text, b.Binder)
+}
+
+// convertTexts applies convertText to the query of a view, or to the conditions of a table's policies.
+func (a *tableAlterer) convertTexts(wanted func(*bind.Bindings) bool) (converted bool, _ error) {
+	if v := a.base.View; v != nil {
+		stored, err := a.binder.convertText(catalog.StoredText{View: v, Table: a.base}, wanted)
+		if stored != nil {
+			a.table.View = withQuery(a.table.View, stored)
+		}
+		return stored != nil, err
+	}
+	err := a.eachPolicyCondition(func(p *catalog.RowSecurityPolicy, c **catalog.StoredExpr) error {
+		if (*c).Names == nil {
+			return nil
+		}
+		stored, err := a.binder.convertText(catalog.StoredText{View: (*c).Source(), Table: a.base}, wanted)
+		if stored != nil {
+			*c, converted = catalog.ConditionOf(stored), true
+			a.binder.setPolicyDependencies(p)
+		}
+		return err
+	})
+	return converted, err
+}
+
+// convertBody applies convertText to the statements of a routine. They share the name that qualifies the arguments, so it converts
+// all of them or none.
+func (b *binder) convertBody(d *catalog.Definition, wanted func(*bind.Bindings) bool) (converted bool, _ error) {
+	texts := d.Routine.Texts()
+	for _, text := range texts {
+		stored, err := b.convertText(text, wanted)
+		if err != nil {
+			return false, err
+		}
+		converted = converted || stored != nil
+	}
+	if !converted {
+		return false, nil
+	}
+	next := *d.Routine
+	next.Body = &catalog.StandardBody{Atomic: next.Body.Atomic}
+	for _, text := range texts {
+		stored, err := b.convertText(text, func(*bind.Bindings) bool { return true })
+		if err != nil {
+			return false, err
+		}
+		next.Body.Statements = append(next.Body.Statements, stored)
+	}
+	d.Routine = &next
+	b.setBodyDependencies(d)
+	return true, nil
+}
+
+// bindOwnSequences makes the defaults of t refer by OID to the sequences of its own columns. It reports whether any did so by name.
+func bindOwnSequences(snap *catalog.Snapshot, t *catalog.Table) (changed bool) {
+	own := func(literal string) object.OID {
+		for _, d := range snap.Sequences(t) {
+			if parts := splitName(literal); slices.Equal(parts, []string{d.Name}) || slices.Equal(parts, []string{snap.SchemaName(d.Schema), d.Name}) {
+				return d.OID
+			}
+		}
+		return 0
+	}
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Default != nil {
+			bound := c.Default.WithSequences(own)
+			changed = changed || bound != c.Default
+			c.Default = bound
+		}
+	}
+	return changed
+}
