@@ -20,7 +20,7 @@ full:
 
 # Each of these stages is one command, so that a failure hides no other, and a run can be resumed.
 NIGHTLY_FAULTS = nightly-linearizability nightly-process-failures nightly-virtual-failures nightly-statements
-NIGHTLY_SQL = nightly-queries nightly-compositions nightly-rules nightly-isolation nightly-messages
+NIGHTLY_SQL = nightly-queries nightly-compositions nightly-definitions nightly-rules nightly-isolation nightly-messages
 NIGHTLY_VARIANTS = nightly-corpus nightly-applications nightly-applications-single nightly-tokio nightly-scaling nightly-source-13 nightly-source-16
 NIGHTLY_MODELS = nightly-state nightly-checker nightly-simulation
 NIGHTLY = soak-virtual soak-processes $(NIGHTLY_FAULTS) $(NIGHTLY_SQL) $(NIGHTLY_VARIANTS) $(NIGHTLY_MODELS) nightly-race
@@ -147,6 +147,9 @@ nightly-rules:
 nightly-compositions:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/compositions -- -timeout 180m -statements 200000
 
+nightly-definitions:
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/definitions -- -timeout 60m -rounds 50
+
 nightly-isolation:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/isolation -- -timeout 60m -scenarios 2000
 
@@ -199,7 +202,7 @@ imports:
 	$(GO) test -count=1 ./tests/imports
 
 postgres:
-	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/compositions ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/compositions ./tests/sql/definitions ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
 
 drivers applications:
 	$(RUN) -tags integration ./tests/sql/$@

@@ -12,6 +12,7 @@ var gateTests = map[string][]string{
 		"TestExpandShape",
 	},
 	"tests/sql/compositions": {"TestOneNode", "TestSixNodes"},
+	"tests/sql/definitions":  {"TestDefinitionsKeepTheirMeaning"},
 	"tests/sql/drivers": {
 		"TestPgxModes", "TestPgxValues", "TestPgxTransactions", "TestPqStatements", "TestPqValues", "TestPqTransactions",
 		"TestPsycopg2", "TestJDBC",

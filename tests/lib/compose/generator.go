@@ -32,7 +32,7 @@ type relation struct {
 	large   bool
 }
 
-// scope is what an expression may refer to.
+// scope holds the relations that an expression may refer to.
 type scope struct {
 	local, outer []relation
 	with         []relation
@@ -125,6 +125,12 @@ func (g *generator) chooseCarrier(st *Statement, isQuery bool) {
 	st.executions = []execution{g.execution()}
 	if st.Carrier.keepsPlan() {
 		st.executions = append(st.executions, g.execution())
+	}
+	switch { // these carriers store the statement in its bound form
+	case st.Carrier == SQLFunction && g.chance(50):
+		st.Carrier = AtomicFunction
+	case st.Carrier == Simple && isQuery && g.chance(25):
+		st.Carrier = View
 	}
 }
 

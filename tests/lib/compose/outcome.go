@@ -22,7 +22,7 @@ const (
 // not be created, that error is the last result.
 type Outcome []Result
 
-// Result is what a client can observe of one execution.
+// Result holds the rows, the error and the effects of one execution.
 type Result struct {
 	// Code is the SQLSTATE of the error, or empty. Message is not compared.
 	Code, Message string

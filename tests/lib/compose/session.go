@@ -54,13 +54,13 @@ func (s *Session) Run(ctx context.Context, st *Statement) (Outcome, error) {
 	return outcome, nil
 }
 
-// define prepares the statement or creates its function, if the carrier needs that.
+// define prepares the statement or creates its function or view, if the carrier needs that.
 func (s *Session) define(ctx context.Context, st *Statement) (Result, error) {
 	var err error
 	switch {
 	case st.Carrier == Prepared:
 		_, err = s.conn.Prepare(ctx, preparedName, st.SQL(), []uint32{pgtype.Int4OID, pgtype.TextOID})
-	case st.Carrier.isFunction():
+	case st.Carrier.isFunction(), st.Carrier == View:
 		if err := execute(ctx, s.conn, asOwner); err != nil {
 			return Result{}, err
 		}

@@ -13,6 +13,8 @@ const (
 	Simple          Carrier = "simple"
 	Prepared        Carrier = "prepared"
 	SQLFunction     Carrier = "SQL function"
+	AtomicFunction  Carrier = "BEGIN ATOMIC function"
+	View            Carrier = "view"
 	PLpgSQLFunction Carrier = "PL/pgSQL function"
 	PLpgSQLLoop     Carrier = "PL/pgSQL loop"
 	Cursor          Carrier = "cursor"
@@ -21,7 +23,7 @@ const (
 )
 
 func (c Carrier) isFunction() bool {
-	return c == SQLFunction || c == PLpgSQLFunction || c == PLpgSQLLoop
+	return c == SQLFunction || c == AtomicFunction || c == PLpgSQLFunction || c == PLpgSQLLoop
 }
 
 func (c Carrier) keepsPlan() bool { return c == Prepared || c.isFunction() }
@@ -78,17 +80,21 @@ func (st *Statement) function() (name, result string) {
 	switch {
 	case st.returnsRows:
 		return "carry_rows", "TABLE (" + resultColumns + ")"
-	case st.Carrier == SQLFunction:
+	case st.Carrier == SQLFunction, st.Carrier == AtomicFunction:
 		return "carry_void", "void"
 	}
 	return "carry_count", "int"
 }
 
-// definition returns the statement that creates the carrying function.
+// definition returns the statements that create the carrying function or view.
 func (st *Statement) definition() string {
+	if st.Carrier == View {
+		return "DROP VIEW IF EXISTS carry_view; CREATE VIEW carry_view (c1, c2, c3) AS " + st.withArguments(st.executions[0]) +
+			"; GRANT ALL ON carry_view TO PUBLIC"
+	}
 	language, body := "plpgsql", ""
 	switch {
-	case st.Carrier == SQLFunction:
+	case st.Carrier == SQLFunction, st.Carrier == AtomicFunction:
 		language, body = "sql", st.SQL()
 	case st.Carrier == PLpgSQLLoop:
 		body = "BEGIN FOR c1, c2, c3 IN " + st.SQL() + " LOOP RETURN NEXT; END LOOP; END"
@@ -105,7 +111,17 @@ func (st *Statement) definition() string {
 		attributes += " SECURITY DEFINER"
 	}
 	name, result := st.function()
-	return fmt.Sprintf("CREATE OR REPLACE FUNCTION %s(int, text) RETURNS %s %s LANGUAGE %s AS $$ %s $$", name, result, attributes, language, body)
+	if st.Carrier == AtomicFunction {
+		body = "BEGIN ATOMIC " + body + "; END"
+	} else {
+		body = "AS $$ " + body + " $$"
+	}
+	return fmt.Sprintf("CREATE OR REPLACE FUNCTION %s(int, text) RETURNS %s %s LANGUAGE %s %s", name, result, attributes, language, body)
+}
+
+// withArguments returns the statement with the values of an execution in place of its parameters.
+func (st *Statement) withArguments(e execution) string {
+	return strings.NewReplacer(numberParameter, fmt.Sprint(e.number), textParameter, "'"+e.text+"'::text").Replace(st.SQL())
 }
 
 // opening returns the statements that precede an execution.
@@ -127,8 +143,10 @@ func (st *Statement) commands(e execution) []string {
 		name, _ := st.function()
 		return []string{"SELECT * FROM " + name + arguments}
 	}
-	text := strings.NewReplacer(numberParameter, fmt.Sprint(e.number), textParameter, "'"+e.text+"'::text").Replace(st.SQL())
+	text := st.withArguments(e)
 	switch st.Carrier {
+	case View:
+		return []string{"TABLE carry_view"}
 	case Prepared:
 		return []string{"EXECUTE " + preparedName + arguments}
 	case Cursor:
@@ -143,7 +161,7 @@ func (st *Statement) commands(e execution) []string {
 func (st *Statement) String() string {
 	var lines []string
 	switch {
-	case st.Carrier.isFunction():
+	case st.Carrier.isFunction(), st.Carrier == View:
 		lines = append(lines, asOwner, st.definition())
 	case st.Carrier == Prepared:
 		lines = append(lines, "PREPARE "+preparedName+"(int, text) AS "+st.SQL())

@@ -1,0 +1,23 @@
+-- Each object that forms.sql names gets another name, and an unrelated object takes its old one.
+SET search_path = app, ext;
+ALTER TABLE person RENAME name TO swap; ALTER TABLE person RENAME born TO name; ALTER TABLE person RENAME swap TO born;
+ALTER TABLE person RENAME id TO "Key"; ALTER TABLE person ADD id int DEFAULT 77; ALTER TABLE person ADD pay int DEFAULT 78;
+ALTER TABLE wide DROP unused; ALTER TABLE wide RENAME id TO key; ALTER TABLE wide ADD called int;
+ALTER TABLE person RENAME CONSTRAINT one_name TO other_name; ALTER INDEX person_pkey RENAME TO people_pkey;
+ALTER TABLE person RENAME TO people; ALTER TABLE people SET SCHEMA moved;
+CREATE TABLE person (id int PRIMARY KEY); CREATE TABLE decoy.person (id int);
+ALTER TABLE job RENAME pay TO wage; ALTER TABLE job RENAME id TO number; ALTER TABLE job ADD s text DEFAULT 'column';
+ALTER TABLE job ADD j int; ALTER TABLE job RENAME TO work;
+ALTER TABLE staff RENAME boss TO pay; ALTER TABLE staff RENAME id TO boss; ALTER TABLE staff ADD y int; ALTER TABLE staff RENAME TO j;
+ALTER VIEW paid RENAME COLUMN pay TO amount; ALTER VIEW paid RENAME TO earning;
+ALTER TABLE spot ADD z int; ALTER TABLE bonus RENAME pay TO extra; ALTER TABLE bonus ADD pay int;
+ALTER TYPE mood RENAME VALUE 'calm' TO 'quiet'; ALTER TYPE mood RENAME VALUE 'loud' TO 'calm';
+ALTER TYPE mood RENAME TO temper; CREATE TYPE mood AS ENUM ('new'); CREATE TYPE decoy.mood AS ENUM ('decoy');
+ALTER TYPE pair RENAME TO couple; ALTER DOMAIN positive RENAME TO above_zero; ALTER COLLATION bytewise RENAME TO plain;
+ALTER SEQUENCE counter RENAME TO tally; CREATE SEQUENCE counter START 5000; CREATE SEQUENCE decoy.counter START 6000;
+ALTER SEQUENCE kept.ticket_id_seq RENAME TO ticket_counter; CREATE SEQUENCE kept.ticket_id_seq START 5000;
+ALTER FUNCTION app.width RENAME TO size; CREATE FUNCTION size(n int, unit text DEFAULT '') RETURNS text RETURN 'the later overload';
+ALTER FUNCTION x_of SET SCHEMA moved; ALTER FUNCTION total RENAME TO added; ALTER AGGREGATE product(int) RENAME TO multiplied;
+ALTER FUNCTION kept.named RENAME TO work;
+ALTER TABLE kept.guarded RENAME n TO person; ALTER TABLE kept.guarded RENAME TO work; CREATE VIEW kept.guarded WITH (security_invoker) AS TABLE kept.work;
+GRANT SELECT ON kept.guarded TO reader;
