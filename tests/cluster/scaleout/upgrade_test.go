@@ -26,18 +26,7 @@ import (
 // gatedStatements need a later format version than that of the last release. They run in order, and may use the table
 // "ledger".
 var gatedStatements = []string{
-	"CREATE DOMAIN grade AS int; CREATE TABLE exam (g grade); INSERT INTO exam VALUES (0); ALTER DOMAIN grade ADD CHECK (VALUE > 0) NOT VALID",
-	"ALTER CLUSTER SET (auto_balance = off)",
-	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
-	"CREATE TABLE pin (at point)",
-	"CREATE EXTENSION hstore",
-	"CREATE TABLE season (days daterange)",
-	"CREATE TABLE seat (number int, EXCLUDE (number WITH =))",
-	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
-	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
-	"CREATE TABLE divided (n int) PARTITION BY HASH (n)",
-	"CREATE TYPE blank AS ENUM ('')",
-	"CREATE TABLE IF NOT EXISTS remark (id int); COMMENT ON TYPE remark IS 'a row'",
+	`CREATE TYPE mood AS ENUM ('calm'); CREATE VIEW calm AS SELECT mood 'calm'; ALTER TYPE mood RENAME VALUE 'calm' TO 'quiet'`,
 }
 
 // releasedStatements use features of the last release, so they must work in a mixed cluster.
@@ -79,6 +68,18 @@ var releasedStatements = []string{
 	"ALTER DEFAULT PRIVILEGES REVOKE EXECUTE ON FUNCTIONS FROM PUBLIC",
 	`SELECT 'a' COLLATE "de-x-icu"`,
 	"SELECT NULL::refcursor",
+	"CREATE DOMAIN grade AS int; CREATE TABLE exam (g grade); INSERT INTO exam VALUES (0); ALTER DOMAIN grade ADD CHECK (VALUE > 0) NOT VALID",
+	"ALTER CLUSTER SET (auto_balance = off)",
+	"LIMIT ALL SCHEMAS SET (rate_limit = 1000000)",
+	"CREATE TABLE pin (at point)",
+	"CREATE EXTENSION hstore",
+	"CREATE TABLE season (days daterange)",
+	"CREATE TABLE seat (number int, EXCLUDE (number WITH =))",
+	"CREATE TABLE IF NOT EXISTS address (city text, zip text); CREATE STATISTICS by_place ON city, zip FROM address",
+	"CREATE VIEW unnamed AS SELECT * FROM (SELECT 1)",
+	"CREATE TABLE divided (n int) PARTITION BY HASH (n)",
+	"CREATE TYPE blank AS ENUM ('')",
+	"CREATE TABLE IF NOT EXISTS remark (id int); COMMENT ON TYPE remark IS 'a row'",
 }
 
 // pretendStatements need the version that harness.BuildNextVersion pretends to have.

@@ -200,6 +200,14 @@ CREATE TABLE ancestor (id integer CONSTRAINT positive CHECK (id > 0));
 CREATE TABLE descendant (id integer CONSTRAINT positive CHECK (id > 0), more text) INHERITS (ancestor);
 INSERT INTO descendant VALUES (1, 'a');
 
+-- Bound definitions, which follow a rename, and attached indexes.
+CREATE TYPE tone AS ENUM ('soft');
+CREATE TABLE toned (id serial CONSTRAINT one_id PRIMARY KEY, tone tone DEFAULT 'soft');
+CREATE VIEW bound AS SELECT 'soft'::tone AS tone, 'tone'::regtype AS type, '{toned}'::regclass[] AS tables;
+CREATE FUNCTION rebound(id integer) RETURNS tone BEGIN ATOMIC INSERT INTO toned VALUES (id) ON CONFLICT ON CONSTRAINT one_id DO UPDATE SET tone = 'soft' RETURNING tone; END;
+ALTER TYPE tone RENAME VALUE 'soft' TO 'gentle';
+CREATE INDEX ON divided (id);
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

@@ -14,10 +14,10 @@ func BuildNextVersion(t Reporter) string {
 }
 
 // ReleaseFormatVersion is the format version of the server that BuildRelease returns.
-const ReleaseFormatVersion = 12
+const ReleaseFormatVersion = 13
 
-// releaseCommit is the commit of release 0.1.0.
-const releaseCommit = "a761a120566a448dadd392c46755d6fa5ff2c796"
+// releaseCommit is the commit of release 0.2.0.
+const releaseCommit = "b3331626430d67773be40fbe032cea23770f1872"
 
 // BuildRelease builds the ssmr-server of the last release from the Git history, and returns its path. If the environment
 // variable SSMR_RELEASE_BINARY is set, it returns that path instead. A shallow clone or a source archive needs the variable.
