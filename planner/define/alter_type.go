@@ -476,7 +476,8 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 	if err != nil {
 		return bind.WithoutPosition(err)
 	}
-	written, p := stmt.(*ast.Select).Items[0].Expr, &bind.ClauseContext{Name: "constraints", Scope: bind.RowScope(a.table)}
+	written := stmt.(*ast.Select).Items[0].Expr
+	p := &bind.ClauseContext{Name: "constraints", Scope: bind.RowScope(a.table), NoSubqueries: pgerror.NotSupported("a subquery in a constraint")}
 	if condition {
 		x, err = b.Exprs.Condition(written, "CHECK", p)
 	} else if x, err = b.Exprs.Expr(written, p); err == nil {

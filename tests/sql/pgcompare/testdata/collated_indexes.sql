@@ -78,3 +78,13 @@ ALTER TABLE ci_keyless ALTER loud DROP EXPRESSION;
 INSERT INTO ci_keyless VALUES ('a', 'd');
 SELECT * FROM ci_keyless WHERE loud > 'c' ORDER BY loud LIMIT 3;
 DROP TABLE ci_t, ci_child, ci_keyless;
+
+-- A change of the column's type keeps the collation of a predicate.
+CREATE TABLE ci_retyped (name varchar(10) COLLATE "C");
+CREATE UNIQUE INDEX ci_early ON ci_retyped (length(name)) WHERE name COLLATE "en-x-icu" < 'C';
+INSERT INTO ci_retyped VALUES ('a');
+ALTER TABLE ci_retyped ALTER name TYPE text COLLATE "C";
+ALTER TABLE ci_retyped ALTER name TYPE varchar(5) COLLATE "C";
+INSERT INTO ci_retyped VALUES ('b');
+SELECT pg_get_indexdef('ci_early'::regclass) LIKE '%en-x-icu%';
+DROP TABLE ci_retyped;
