@@ -60,7 +60,8 @@ func (c CollationRef) equals(other CollationRef) bool {
 // predefinedCollation returns the reference to the collation c of schema pg_catalog.
 func (r *Resolver) predefinedCollation(name string, c catalog.Collation) (CollationRef, error) {
 	tag, _ := collatefn.ParseLocale(c.Locale)
-	if c.ICU || tag == "" || !r.config.Catalog.Cluster.Has(format.LibcCollations) {
+	keepsICUOrder := !r.config.Catalog.Cluster.Has(format.LibcCollations) || r.stored != nil && r.stored.unconverted
+	if c.ICU || tag == "" || keepsICUOrder {
 		return CollationRef{Name: name}, nil
 	}
 	_, err := collatefn.LibcTag(tag)

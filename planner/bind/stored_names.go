@@ -24,6 +24,7 @@ type storedNames struct {
 	uses            []catalog.NameReference   // the names in the stored text; nil while recording
 	bindings        *Bindings                 // nil unless the text is bound in order to print it
 	onField         func(namedField)          // if not nil, it is called for each field that the text selects
+	unconverted     bool                      // the text is from before format.BoundDefinitions
 	inRoutine       bool                      // the text is a statement of a standard body
 }
 
@@ -190,7 +191,7 @@ func (r *Resolver) namesOf(v *catalog.View) *storedNames {
 			r.dependOnType(datum.Type{OID: uint32(u.Type), Mod: -1})
 		}
 	}
-	return &storedNames{tables: v.Names, uses: v.Uses}
+	return &storedNames{tables: v.Names, uses: v.Uses, unconverted: !v.Bound}
 }
 
 // isForDefinition reports whether the text that is being bound will only be stored or printed. It then needs no row security, no

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -60,6 +61,9 @@ func (w *writer) nameFromList(list []ast.TableExpr) {
 	}
 }
 
+// unnamedJoin qualifies the columns that a join computes, as FULL JOIN does. The pretty form omits it, as PostgreSQL's does.
+const unnamedJoin = "unnamed_join"
+
 // nameItems gives aliases to a FROM item and to the items in it. It adds the names of the merged columns to using.
 func (w *writer) nameItems(e ast.TableExpr, using map[string]bool) {
 	switch e := e.(type) {
@@ -77,8 +81,9 @@ func (w *writer) nameItems(e ast.TableExpr, using map[string]bool) {
 				using[c.Name] = true
 			}
 			isComputed := func(c *bind.FromColumn) bool { return c.Referenced && c.Source == nil }
-			if e.UsingAlias != "" || !w.pretty && slices.ContainsFunc(merged.Columns, isComputed) {
-				w.setAlias(merged, cmp.Or(e.UsingAlias, "unnamed_join"))
+			isNamed := e.UsingAlias != "" && !strings.HasPrefix(e.UsingAlias, unnamedJoin)
+			if isNamed || !w.pretty && slices.ContainsFunc(merged.Columns, isComputed) {
+				w.setAlias(merged, cmp.Or(e.UsingAlias, unnamedJoin))
 			}
 		}
 		if e.Alias != "" {

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -89,7 +90,7 @@ func (w *writer) collationName(n ast.TableName) string {
 	case err != nil:
 		return w.fail(err)
 	case c.OID == 0:
-		return expr.QuoteIdent(n.Name)
+		return expr.QuoteIdent(cmp.Or(collatefn.NameOf(c.Name), "default"))
 	case w.stored != nil:
 		return w.stored.add(catalog.NameReference{Collation: c.OID})
 	default:

@@ -28,6 +28,7 @@ func TestLibcCollationsKeepTheirOrder(t *testing.T) {
 			CREATE TABLE person (plain text, named text COLLATE "en_US", defined text COLLATE own, bytes text COLLATE "C");
 			CREATE INDEX ON person (plain); CREATE INDEX ON person (named); CREATE INDEX ON person (defined);
 			CREATE UNIQUE INDEX early ON person (length(bytes)) WHERE bytes COLLATE "en_US" < 'Dee';
+			CREATE VIEW ranked AS SELECT bytes FROM person ORDER BY bytes COLLATE "en_US";
 			INSERT INTO person SELECT n, n, n, n FROM unnest(ARRAY['Dean', 'de Vries']) n`)
 		return conn
 	}
@@ -48,6 +49,8 @@ func TestLibcCollationsKeepTheirOrder(t *testing.T) {
 	want(old, `SELECT named FROM person ORDER BY named COLLATE "en_US"`, icu)
 	mustExec(t, old, "ALTER CLUSTER FINALIZE UPGRADE")
 	check(old, icu)
+	want(old, "TABLE ranked", icu)
+	want(old, "DROP VIEW ranked", "")
 	want(old, shown, "i en-US-x-icu i en-US-x-icu")
 	want(old, `SELECT named FROM person ORDER BY named COLLATE "en_US"`, glibc)
 	mustExec(t, old, "ALTER TABLE person ALTER bytes TYPE varchar(20) COLLATE \"C\"") // binds the predicate of the index again
@@ -62,6 +65,7 @@ func TestLibcCollationsKeepTheirOrder(t *testing.T) {
 
 	recent := create("after")
 	check(recent, glibc)
+	want(recent, "TABLE ranked", glibc)
 	want(recent, shown, "c en_US c en_US")
 	for _, sql := range []string{`SELECT 'a' COLLATE "ja_JP"`, "CREATE DATABASE chinese LOCALE 'zh_CN.UTF-8'", "CREATE COLLATION thai (locale = 'th_TH')"} {
 		if _, err := recent.Exec(t.Context(), sql); err == nil || !strings.Contains(err.Error(), "0A000") {
