@@ -39,7 +39,8 @@ func TestSixNodes(t *testing.T) {
 // compare runs statements on the cluster and on PostgreSQL. The series, 0 or 1, gives each test its own schemas.
 func compare(t *testing.T, cluster *harness.Cluster, series uint64, count int) {
 	seed := testrand.Seed(t)
-	postgres := harness.StartPostgres(t, 1, "fsync = off", "jit = off")
+	// A parallel plan runs the subqueries of its workers in advance, even those that no row needs.
+	postgres := harness.StartPostgres(t, 1, "fsync = off", "jit = off", "max_parallel_workers_per_gather = 0")
 	first, end := 0, count
 	if *only >= 0 {
 		first, end = *only, *only+1
