@@ -76,9 +76,8 @@ func testLaterObjects(t *testing.T, p pair) {
 
 	// A similar change is not enough.
 	p.source.run(strings.Replace(script, "n < 5", "n < 6", 1))
-	respelled := []string{"failback", "--yes", "--accept", "*VIEW public.large", "--accept", "*VIEW public.total", "--accept", "FUNCTION public.half*"}
-	contains(t, p.Run(1, respelled...), "error: POLICY public.item few: its definition differs", "in 1 object\n")
-	contains(t, p.Run(0, append(respelled, "--accept", "POLICY *")...), "accepting the difference in POLICY public.item few")
+	contains(t, p.Run(1, "failback", "--yes"), "error: POLICY public.item few: its definition differs", "in 1 object\n")
+	contains(t, p.Run(0, "failback", "--yes", "--accept", "POLICY *"), "accepting the difference in POLICY public.item few")
 	p.source.expect("app", "SELECT n, nextval('ticket') FROM total", "3|2")
 	p.target.expect("postgres", "SELECT count(*) FROM pg_database WHERE datname LIKE '%scratch%'", "0")
 }
