@@ -208,6 +208,13 @@ CREATE FUNCTION rebound(id integer) RETURNS tone BEGIN ATOMIC INSERT INTO toned 
 ALTER TYPE tone RENAME VALUE 'soft' TO 'gentle';
 CREATE INDEX ON divided (id);
 
+-- The order of glibc, and a published table.
+CREATE TABLE surname (name text COLLATE "en_US" PRIMARY KEY);
+CREATE INDEX ON surname (name DESC);
+INSERT INTO surname VALUES ('de Vries'), ('Dean');
+CREATE TABLE outbox (id integer PRIMARY KEY);
+CREATE PUBLICATION events FOR TABLE outbox;
+
 \connect other;
 CREATE TABLE elsewhere (id integer PRIMARY KEY);
 INSERT INTO elsewhere VALUES (1);

@@ -44,3 +44,6 @@ ALTER PARTITION 3 SET (labels = 'region=us');
 CREATE TABLE gathered (id integer PRIMARY KEY, name text UNIQUE) WITH (placement = 'auto');
 INSERT INTO gathered VALUES (1, 'a'), (2, 'b');
 MOVE gathered WHERE id = 2 TO PARTITION 2;
+
+-- A change list.
+BEGIN; INSERT INTO outbox VALUES (1), (2); DELETE FROM outbox WHERE id = 1; COMMIT;
