@@ -251,7 +251,9 @@ func (n *Insert) arbitersIn(t *catalog.Table) (list []*catalog.Index, _ error) {
 			names = append(names, x.Name)
 		}
 	}
-	matches := subtable.MatchIndexes(n.Table, t)
+	// t may be several levels below n.Table. Every equal index finds the same conflicts, so it need not be the attached one.
+	matches := make(map[string]string)
+	subtable.AttachEqualIndexes(matches, n.Table, t, func(*catalog.Index) bool { return true })
 	for _, name := range names {
 		match, ok := matches[name]
 		if !ok {
