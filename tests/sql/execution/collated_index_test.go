@@ -46,7 +46,7 @@ func testIndexesSupplyCollatedOrder(t *testing.T) {
 			"ORDER BY name LIMIT 5", "ORDER BY name DESC NULLS LAST LIMIT 5", "ORDER BY name DESC, id LIMIT 5", "ORDER BY name LIMIT 5 FOR UPDATE",
 			"WHERE name > 'b' ORDER BY name LIMIT 5", "WHERE 'e' >= name ORDER BY name DESC LIMIT 5", "WHERE name BETWEEN 'b' AND 'bb' ORDER BY id",
 			"WHERE name LIKE 'Éa%' ORDER BY name", "WHERE name IS NOT NULL ORDER BY name DESC LIMIT 5", `ORDER BY name COLLATE "C" LIMIT 5`,
-			"WHERE name < '-a' OR name > 'zz' ORDER BY id", "SELECT min(name), max(name) FROM t", "SELECT max(name) FROM t WHERE name < 'c'",
+			"WHERE name < '6a' OR name > 'zz' ORDER BY id", "SELECT min(name), max(name) FROM t", "SELECT max(name) FROM t WHERE name < 'c'",
 			"WHERE name LIKE 'za%' AND name > '-' ORDER BY name LIMIT 5", "WHERE name LIKE 'z%' ORDER BY name LIMIT 1",
 			"SELECT t.id FROM t LEFT JOIN t o ON o.id = t.k ORDER BY t.name LIMIT 5",
 		},
