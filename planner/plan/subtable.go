@@ -251,12 +251,9 @@ func (n *Insert) arbitersIn(t *catalog.Table) (list []*catalog.Index, _ error) {
 			names = append(names, x.Name)
 		}
 	}
-	// t may be several levels below n.Table. Every equal index finds the same conflicts, so it need not be the attached one.
-	matches := make(map[string]string)
-	subtable.AttachEqualIndexes(matches, n.Table, t, func(*catalog.Index) bool { return true })
 	for _, name := range names {
-		match, ok := matches[name]
-		if !ok {
+		match := n.Tree.IndexBelow(name, t)
+		if match == "" {
 			return nil, pgerror.New(pgerror.InvalidColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
 		}
 		i := slices.IndexFunc(t.Indexes, func(x catalog.Index) bool { return x.Name == match && !x.IsCompanion() })

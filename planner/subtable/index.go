@@ -58,6 +58,23 @@ func MatchIndexes(parent, sub *catalog.Table) map[string]string {
 	return attached
 }
 
+// IndexBelow returns the index of sub that implements the named index of n.Table, or "" if there is none. sub may be at any
+// level below n.
+func (n *Node) IndexBelow(name string, sub *catalog.Table) string {
+	if sub.Subtable.Parent == n.Table.OID {
+		return MatchIndexes(n.Table, sub)[name]
+	}
+	for _, child := range n.Children {
+		if len(child.Children) == 0 {
+			continue
+		}
+		if match := child.IndexBelow(MatchIndexes(n.Table, child.Table)[name], sub); match != "" {
+			return match
+		}
+	}
+	return ""
+}
+
 func isUnfinished(x *catalog.Index) bool { return x.Building && x.Entries != 0 }
 
 // AttachEqualIndexes completes a result of AttachedIndexes. Each wanted index of parent that lacks an entry gets an equal index of
