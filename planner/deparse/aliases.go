@@ -68,7 +68,7 @@ const unnamedJoin = "unnamed_join"
 func (w *writer) nameItems(e ast.TableExpr, using map[string]bool) {
 	switch e := e.(type) {
 	case *ast.Table:
-		w.setAlias(w.m.Item(e), cmp.Or(e.Alias, w.ownName(e)))
+		w.setAlias(w.m.Item(e), cmp.Or(w.tableAlias(e), w.ownName(e)))
 	case *ast.DerivedTable:
 		w.setAlias(w.m.Item(e), cmp.Or(e.Alias, "unnamed_subquery"))
 	case *ast.TableFunc:
@@ -90,6 +90,15 @@ func (w *writer) nameItems(e ast.TableExpr, using map[string]bool) {
 			w.setAlias(w.m.Item(e), e.Alias)
 		}
 	}
+}
+
+// tableAlias returns the alias of e. It omits one that uniqueName has derived from a former name of the relation.
+func (w *writer) tableAlias(e *ast.Table) string {
+	number, isDerived := strings.CutPrefix(e.Alias, e.Name.Name+"_")
+	if _, err := strconv.Atoi(number); err == nil && isDerived && w.ownName(e) != e.Name.Name {
+		return ""
+	}
+	return e.Alias
 }
 
 // ownName returns the current name of the relation that e names, without its schema.

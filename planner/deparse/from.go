@@ -26,7 +26,7 @@ func (w *writer) from(e ast.TableExpr) string {
 // table formats a named relation. as is the text before its alias.
 func (w *writer) table(e *ast.Table, as string) string {
 	item := w.m.Item(e)
-	aliased := e.Alias != "" || w.aliases[item] != w.ownName(e) || w.needed[item] > 0
+	aliased := w.tableAlias(e) != "" || w.aliases[item] != w.ownName(e) || w.needed[item] > 0
 	return when(e.Only, "ONLY ") + w.relationName(e, aliased) + when(aliased, as+w.aliasClause(item, false))
 }
 
