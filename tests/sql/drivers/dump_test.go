@@ -156,11 +156,11 @@ func TestDumpOfCorrelatedPolicies(t *testing.T) {
 		CREATE POLICY by_member ON doc USING (EXISTS (SELECT FROM member m WHERE m.org = doc.org AND until > day));
 		CREATE POLICY by_row ON doc AS RESTRICTIVE USING (day IN (SELECT x.day FROM (SELECT day) x WHERE to_jsonb(doc) ->> 'id' <> '5'))`)
 	for _, c := range []struct{ change, table, shown string }{
-		{"SELECT", "doc", "m.org = doc.org AND until > day"},
-		{"ALTER TABLE member ADD day int DEFAULT 0", "doc", "m.org = doc.org AND until > doc.day"},
-		{`ALTER TABLE doc RENAME org TO "Team"; ALTER TABLE doc RENAME day TO org`, "doc", `m.org = doc."Team" AND until > doc.org`},
-		{"ALTER TABLE doc RENAME TO paper", "paper", `m.org = paper."Team" AND until > paper.org`},
-		{"ALTER TABLE paper RENAME TO m", "m", `m.org = _m."Team" AND until > _m.org`},
+		{"SELECT", "doc", "m.org = doc.org AND m.until > doc.day"},
+		{"ALTER TABLE member ADD day int DEFAULT 0", "doc", "m.org = doc.org AND m.until > doc.day"},
+		{`ALTER TABLE doc RENAME org TO "Team"; ALTER TABLE doc RENAME day TO org`, "doc", `m.org = doc."Team" AND m.until > doc.org`},
+		{"ALTER TABLE doc RENAME TO paper", "paper", `m.org = paper."Team" AND m.until > paper.org`},
+		{"ALTER TABLE paper RENAME TO m", "m", `m_1.org = m."Team" AND m_1.until > m.org`},
 	} {
 		run("psql", "-Xq", "-v", "ON_ERROR_STOP=1", "-d", "correlated", "-c", c.change)
 		if got := run("psql", "-X", "-c", `\d `+c.table, "correlated"); !strings.Contains(got, c.shown) {

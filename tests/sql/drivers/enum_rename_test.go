@@ -81,23 +81,21 @@ func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	}
 }
 
-// TestEnumLabelsThatCannotBeRenamed checks that renaming an enum label is rejected if the label appears in stored SQL
-// text that cannot be rewritten. That text would otherwise become invalid or refer to another value.
-func TestEnumLabelsThatCannotBeRenamed(t *testing.T) {
-	if *postgres {
-		t.Skip("PostgreSQL does not store definitions as text")
-	}
+// TestEnumLabelsInDefinitions renames labels that a policy has in an array, and that a view has in an escape string.
+func TestEnumLabelsInDefinitions(t *testing.T) {
 	conn := connect(t, pgx.QueryExecModeExec)
 	defer inOwnSchema(t, conn)()
 	must(t, conn, "CREATE TYPE go_grade AS ENUM ('a', 'b', 'c')")
 	must(t, conn, "CREATE TABLE go_grades (g go_grade)")
 	must(t, conn, "CREATE POLICY seen ON go_grades USING (g = ANY ('{a}') AND EXISTS (SELECT WHERE 'c' = 'c'))")
-	must(t, conn, `CREATE VIEW go_escaped AS SELECT E'\x62'::go_grade`)
-	for _, label := range []string{"a", "b"} {
-		_, err := conn.Exec(limited(t), "ALTER TYPE go_grade RENAME VALUE '"+label+"' TO 'z'")
-		if e := failure(t, err); e.Code != "0A000" {
-			t.Errorf("%s: %v", label, e)
-		}
+	must(t, conn, `CREATE VIEW go_escaped AS SELECT E'\x62'::go_grade AS g`)
+	for _, label := range []string{"a", "b", "c"} {
+		must(t, conn, "ALTER TYPE go_grade RENAME VALUE '"+label+"' TO 'z"+label+"'")
 	}
-	must(t, conn, "ALTER TYPE go_grade RENAME VALUE 'c' TO 'z'")
+	const query = `SELECT g::text || ' ' || (SELECT string_agg(m[1], ' ') FROM regexp_matches(qual, '''(.*?)''', 'g') m)
+		FROM go_escaped, pg_policies WHERE tablename = 'go_grades' AND schemaname = current_schema`
+	var labels string
+	if err := conn.QueryRow(limited(t), query).Scan(&labels); err != nil || labels != "zb {za} c c" {
+		t.Errorf("the view and the policy have the literals %q; %v", labels, err)
+	}
 }
