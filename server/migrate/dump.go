@@ -151,7 +151,7 @@ func parseDump(script string) []object {
 		if current.ownsID && current.Phase != creating {
 			late[current.id] = true
 		}
-		// ssmr attaches an index by its definition. The entry has no ID, so it could not be skipped along with its table.
+		// An INDEX ATTACH has no ID, so it could not be skipped along with its indexes. See attachIndexes.
 		if kind != "" && kind != "INDEX ATTACH" && current.SQL != "" {
 			objects = append(objects, current)
 		}

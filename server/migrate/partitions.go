@@ -212,6 +212,30 @@ func (m *Migration) checkReplacements(ctx context.Context, c schemaChange) error
 	return nil
 }
 
+// attachIndexes attaches the indexes of partitions as in the source, wherever the target has both indexes and their tables are
+// attached. A partition that is replaced later attaches its indexes along with itself.
+func (m *Migration) attachIndexes(ctx context.Context) error {
+	pairs, err := queryStructs[struct{ Parent, Child string }](ctx, m.source, `
+		SELECT format('%s.%I', p.relnamespace::regnamespace, p.relname), format('%s.%I', c.relnamespace::regnamespace, c.relname)
+		FROM pg_inherits JOIN pg_class p ON p.oid = inhparent JOIN pg_class c ON c.oid = inhrelid WHERE p.relkind = 'I' ORDER BY 1, 2`)
+	if err != nil {
+		return err
+	}
+	for _, pair := range pairs {
+		isDue, err := queryValue[bool](ctx, m.target, `SELECT EXISTS (
+			SELECT FROM pg_index p, pg_index c, pg_inherits WHERE p.indexrelid = to_regclass($1) AND c.indexrelid = to_regclass($2)
+			AND inhrelid = c.indrelid AND inhparent = p.indrelid AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.indexrelid))`,
+			pair.Parent, pair.Child)
+		if err == nil && isDue {
+			err = m.target.run(ctx, "ALTER INDEX "+pair.Parent+" ATTACH PARTITION "+pair.Child)
+		}
+		if err != nil {
+			return fmt.Errorf("could not attach index %s: %w", pair.Child, err)
+		}
+	}
+	return nil
+}
+
 // isAttachment reports whether o attaches a partition. Before version 14, pg_dump does that in the entry of the table.
 func (o object) isAttachment() bool {
 	return strings.HasPrefix(o.Name, "TABLE ATTACH ") && o.Name != o.table

@@ -208,6 +208,9 @@ func (m *Migration) createObjects(ctx context.Context, step string, next phase) 
 	if err := m.target.awaitIndexes(ctx); err != nil {
 		return err
 	}
+	if err := m.attachIndexes(ctx); err != nil {
+		return err
+	}
 	if err := m.enter(ctx, next); err != nil {
 		return err
 	}
