@@ -77,6 +77,6 @@ INSERT INTO outbox VALUES (70); ALTER PUBLICATION additions SET (publish = 'dele
 UPDATE guest SET secret = 't' WHERE id = 1; ALTER TABLE guest REPLICA IDENTITY FULL; UPDATE guest SET secret = 'u' WHERE id = 1;
 INSERT INTO guest VALUES (10, '1'); ALTER TABLE guest RENAME TO visitor; ALTER TABLE visitor ADD n float DEFAULT random(); ALTER TABLE visitor DROP n; DELETE FROM visitor WHERE id = 10;
 INSERT INTO visitor VALUES (11, 'x'); ALTER TABLE visitor ALTER secret TYPE int USING 0, ALTER id TYPE text; UPDATE visitor SET secret = 1 WHERE id = '11';
-INSERT INTO visitor VALUES ('12', 0); DROP TABLE visitor; CREATE TABLE visitor AS SELECT g FROM generate_series(3, 1, -1) g;
+INSERT INTO visitor VALUES ('12', 0); DROP TABLE visitor; CREATE TABLE visitor (g int); ALTER TABLE visitor REPLICA IDENTITY FULL; INSERT INTO visitor SELECT g FROM generate_series(3, 1, -1) g;
 CREATE TABLE fleeting (id int PRIMARY KEY); INSERT INTO fleeting VALUES (1); DROP TABLE fleeting;
 CREATE TEMPORARY TABLE scratch (id int) ON COMMIT DROP; INSERT INTO scratch VALUES (1); INSERT INTO outbox SELECT 80 FROM scratch; DELETE FROM outbox WHERE id = 80;
