@@ -50,7 +50,7 @@ type GrantRole struct {
 	Admin   bool
 	Roles   []RoleName
 	Members []RoleName
-	By *RoleName // GRANTED BY
+	By      *RoleName // GRANTED BY
 }
 
 // RoleOptionKind identifies the role attribute that a RoleOption sets.
