@@ -47,7 +47,7 @@ func (b *subqueryBinder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, know
 		args = append(args[:len(args):len(args)], operands.Args...)
 	}
 	x, err := expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
-	x.HasEffect = e.HasEffect // set by AddSubquery
+	x.OnDemand = e.HasEffect // set by AddSubquery
 	return x, err
 }
 

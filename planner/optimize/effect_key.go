@@ -12,7 +12,7 @@ import (
 // condition on a key, as in id = (SELECT id FROM job LIMIT 1 FOR UPDATE SKIP LOCKED). The scan needs that value to find its
 // rows. PostgreSQL too computes the keys of an index scan when the scan starts.
 
-// AllowEffectsInKeys sets expr.Subquery.HasEffect in a condition on t, whose columns start at base. It is false in the terms that
+// AllowEffectsInKeys sets expr.Subquery.OnDemand in a condition on t, whose columns start at base. It is false in the terms that
 // read only indexed columns. cond may be nil.
 func (p *Planner) AllowEffectsInKeys(cond expr.Expr, t *catalog.Table, base logical.ColumnID) (expr.Expr, error) {
 	if !expr.HasSubquery(cond) || !p.hasEffect(cond) {
@@ -20,7 +20,7 @@ func (p *Planner) AllowEffectsInKeys(cond expr.Expr, t *catalog.Table, base logi
 	}
 	terms := slices.Clone(conjuncts(cond))
 	for i, term := range terms {
-		hasEffect := !readsOnlyKeys(term, t, base)
+		onDemand := !readsOnlyKeys(term, t, base)
 		var err error
 		terms[i], err = expr.RewriteInterruptible(p.Folder.Interrupt, term, func(x expr.Expr) (expr.Expr, error) {
 			s, ok := x.(*expr.Subquery)
@@ -28,7 +28,7 @@ func (p *Planner) AllowEffectsInKeys(cond expr.Expr, t *catalog.Table, base logi
 				return x, nil
 			}
 			marked := *s
-			marked.HasEffect = hasEffect
+			marked.OnDemand = onDemand
 			return &marked, nil
 		})
 		if err != nil {

@@ -71,7 +71,7 @@ func (p *Planner) orderTermsByCost(terms []expr.Expr) []expr.Expr {
 	for _, x := range terms {
 		cost := maxTermCost
 		switch {
-		case p.checkCancelled() != nil || runsSubqueryByRow(x) || expr.HasSubqueryWithEffect(x) || callsRoutineByRow(x):
+		case p.checkCancelled() != nil || runsSubqueryByRow(x) || expr.HasOnDemandSubquery(x) || callsRoutineByRow(x):
 		case p.cannotFail(x, nil):
 			cost = 0
 		default:
@@ -84,13 +84,8 @@ func (p *Planner) orderTermsByCost(terms []expr.Expr) []expr.Expr {
 
 // runsSubqueryByRow reports whether x has a subquery that takes values from the row. Any other subquery is computed once, and then
 // costs as little as a constant.
-func runsSubqueryByRow(x expr.Expr) (found bool) {
-	expr.Walk(x, func(x expr.Expr) bool {
-		s, ok := x.(*expr.Subquery)
-		found = found || ok && len(s.Args) > 0
-		return !found && expr.HasSubquery(x)
-	})
-	return found
+func runsSubqueryByRow(x expr.Expr) bool {
+	return expr.AnySubquery(x, func(s *expr.Subquery) bool { return len(s.Args) > 0 })
 }
 
 // maxTermCost caps the cost of a term. Terms that reach it keep their original order.

@@ -170,22 +170,18 @@ func (j *joinPlanner) worthLookUp(left *subplan, l *relationLeaf, a *plan.Access
 // its conditions. Those run for each row that the partitions send. They count half, because the rows of lookups need them too.
 func (j *joinPlanner) wholeTableCost(l *relationLeaf, t *logical.Table) float64 {
 	cost := j.planner.fullScanCost(t)
-	if !slices.ContainsFunc(l.conds, func(c condition) bool { return j.planner.runsSubqueryByRow(c.Expr) }) {
+	if !slices.ContainsFunc(l.conds, func(c condition) bool { return j.planner.hasCorrelatedSubquery(c.Expr) }) {
 		return cost
 	}
 	sent := &relationLeaf{rel: l.rel, conds: slices.DeleteFunc(slices.Clone(l.conds), func(c condition) bool { return !CanPushDown(c.Expr) })}
 	return cost + j.leafRows(sent)*indexLookUpCost/2
 }
 
-// runsSubqueryByRow reports whether x has a subquery that refers to the current row.
-func (p *Planner) runsSubqueryByRow(x expr.Expr) (found bool) {
-	expr.Walk(x, func(x expr.Expr) bool {
-		if s, ok := x.(*expr.Subquery); ok {
-			found = found || slices.ContainsFunc(s.Args[:len(p.subqueries[s.Number].Params)], expr.HasColumns)
-		}
-		return !found && expr.HasSubquery(x)
+// hasCorrelatedSubquery reports whether x has a subquery whose own query refers to the current row.
+func (p *Planner) hasCorrelatedSubquery(x expr.Expr) bool {
+	return expr.AnySubquery(x, func(s *expr.Subquery) bool {
+		return slices.ContainsFunc(s.Args[:len(p.subqueries[s.Number].Params)], expr.HasColumns)
 	})
-	return found
 }
 
 // preferLookUps reports whether lookups should be used instead of a full scan, given the cost of each.

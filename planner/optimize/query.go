@@ -245,7 +245,7 @@ func onlyTable(n joinNode) *relationLeaf {
 // user-defined function for each row. A subquery inside a CASE, COALESCE, AND or OR also stays on the coordinator, because
 // the rows may not need it and it can be costly (but see isColumnEquality).
 func CanPushDown(x expr.Expr) bool {
-	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !expr.HasSubqueryWithEffect(x)
+	ok := !expr.NeedsSessionByRow(x) && !expr.HasVolatileSessionCall(x) && !expr.HasOnDemandSubquery(x)
 	expr.Walk(x, func(e expr.Expr) bool {
 		switch e := e.(type) {
 		case *expr.Subquery:

@@ -41,14 +41,8 @@ func relationDependsOnRowOrder(r logical.Relation) bool {
 
 // exprMayChange reports whether x may have a different value when it is evaluated again.
 func (p *Planner) exprMayChange(x expr.Expr) bool {
-	found := expr.VolatilityOf(x) == expr.Volatile || p.ReadsChangingSetting(x)
-	expr.Walk(x, func(x expr.Expr) bool {
-		if s, ok := x.(*expr.Subquery); ok && !found {
-			found = !p.Repeatable(p.subqueries[s.Number].Query)
-		}
-		return !found
-	})
-	return found
+	return expr.VolatilityOf(x) == expr.Volatile || p.ReadsChangingSetting(x) ||
+		expr.AnySubquery(x, func(s *expr.Subquery) bool { return !p.Repeatable(p.subqueries[s.Number].Query) })
 }
 
 // ReadsChangingSetting reports whether x, apart from its subqueries, may read a setting that the statement changes.

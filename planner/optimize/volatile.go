@@ -102,16 +102,15 @@ func (s volatileSearch) expr(x expr.Expr) bool {
 	return x != nil && (expr.VolatilityOf(x) == expr.Volatile || s.subqueries(x))
 }
 
-func (s volatileSearch) subqueries(x expr.Expr) (found bool) {
-	expr.Walk(x, func(x expr.Expr) bool {
-		if sub, ok := x.(*expr.Subquery); ok && !found && !s.visited[sub.Number] {
-			s.visited[sub.Number] = true
-			e := s.planner.subqueries[sub.Number]
-			found = s.effects && e.HasEffect || !s.effects && s.query(e.Query)
+func (s volatileSearch) subqueries(x expr.Expr) bool {
+	return expr.AnySubquery(x, func(sub *expr.Subquery) bool {
+		if s.visited[sub.Number] {
+			return false
 		}
-		return !found && expr.HasSubquery(x)
+		s.visited[sub.Number] = true
+		e := s.planner.subqueries[sub.Number]
+		return s.effects && e.HasEffect || !s.effects && s.query(e.Query)
 	})
-	return found
 }
 
 // callsVolatileRoutine reports whether the stage of a function in FROM or of VALUES calls a volatile user-defined function.

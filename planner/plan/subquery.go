@@ -48,11 +48,6 @@ type Subquery struct {
 }
 
 // HasEffect reports whether one of the subqueries in x has an effect.
-func (p *Plan) HasEffect(x expr.Expr) (found bool) {
-	expr.Walk(x, func(x expr.Expr) bool {
-		s, ok := x.(*expr.Subquery)
-		found = found || ok && p.Subqueries[s.Number].HasEffect
-		return !found && expr.HasSubquery(x)
-	})
-	return found
+func (p *Plan) HasEffect(x expr.Expr) bool {
+	return expr.AnySubquery(x, func(s *expr.Subquery) bool { return p.Subqueries[s.Number].HasEffect })
 }

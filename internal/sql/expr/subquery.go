@@ -17,9 +17,9 @@ type Subquery struct {
 	// Args holds the values from the current row that the subquery refers to.
 	Args []Expr
 	Typ  datum.Type
-	// HasEffect means that running the subquery has an effect, such as a write or a row lock, which must not happen
-	// before a row needs the value. It is not encoded.
-	HasEffect bool
+	// OnDemand means that the subquery must not run before a row needs its value, because it has an effect such as a
+	// write or a row lock. It is not encoded.
+	OnDemand bool
 
 	ext treeExtent
 }
@@ -54,7 +54,7 @@ func (e *Subquery) children() []Expr { return e.Args }
 
 func (e *Subquery) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 	x, err := NewSubquery(e.Number, e.Typ, args...)
-	x.HasEffect = e.HasEffect
+	x.OnDemand = e.OnDemand
 	return x, err
 }
 
@@ -70,10 +70,20 @@ func (e *Subquery) format(p *printer) {
 
 // IgnoreSubqueryEffects returns e with subqueries that may run before a row needs them.
 func IgnoreSubqueryEffects(stop Interrupter, e Expr) (Expr, error) {
-	return rewrite(stop, e, hasEffectSubquery, func(e Expr) (Expr, error) {
-		if s, ok := e.(*Subquery); ok && s.HasEffect {
+	return rewrite(stop, e, hasOnDemandSubquery, func(e Expr) (Expr, error) {
+		if s, ok := e.(*Subquery); ok && s.OnDemand {
 			return NewSubquery(s.Number, s.Typ, s.Args...)
 		}
 		return e, nil
 	})
+}
+
+// AnySubquery reports whether test is true for one of the subqueries in e.
+func AnySubquery(e Expr, test func(*Subquery) bool) (found bool) {
+	Walk(e, func(e Expr) bool {
+		s, ok := e.(*Subquery)
+		found = found || ok && test(s)
+		return !found && HasSubquery(e)
+	})
+	return found
 }

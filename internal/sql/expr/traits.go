@@ -16,7 +16,7 @@ const (
 	hasSessionByRow   // see NeedsSessionByRow
 	hasFoldable       // a node that Fold may replace
 	hasRoutine        // see HasRoutine
-	hasEffectSubquery // see Subquery.HasEffect
+	hasOnDemandSubquery // see Subquery.OnDemand
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
@@ -39,8 +39,8 @@ func traitsOf(e Expr) traits {
 		}
 		return hasParam
 	case *Subquery:
-		if t = hasSubquery; e.HasEffect {
-			t |= hasEffectSubquery
+		if t = hasSubquery; e.OnDemand {
+			t |= hasOnDemandSubquery
 		}
 	case *RoutineCall:
 		if t, callsOrBranches = hasRoutine, true; e.Volatility == Volatile {
@@ -109,8 +109,8 @@ func HasParams(e Expr) bool { return hasTraits(e, hasParam) }
 // it.
 func HasSubquery(e Expr) bool { return hasTraits(e, hasSubquery) }
 
-// HasSubqueryWithEffect reports whether an expression contains a subquery that must not run before a row needs it.
-func HasSubqueryWithEffect(e Expr) bool { return hasTraits(e, hasEffectSubquery) }
+// HasOnDemandSubquery reports whether an expression contains a subquery that must not run before a row needs it.
+func HasOnDemandSubquery(e Expr) bool { return hasTraits(e, hasOnDemandSubquery) }
 
 // HasRoutine reports whether an expression calls a user-defined function, in which case only the coordinator can
 // evaluate it.

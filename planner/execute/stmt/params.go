@@ -15,7 +15,7 @@ import (
 // those of a pushed-down expression before it is sent.
 //
 // That is earlier than a row needs them. The planner therefore pushes down no subquery that has an effect, unless it supplies
-// a key (see expr.Subquery.HasEffect), and an error is kept instead of raised. The partition gets an expr.Placeholder for the
+// a key (see expr.Subquery.OnDemand), and an error is kept instead of raised. The partition gets an expr.Placeholder for the
 // value, and fails only if a row reads it. ToClient then reports the kept error.
 
 // lazyParam is the state of an element of plan.Plan.LazyParams.
