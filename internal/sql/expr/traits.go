@@ -10,12 +10,12 @@ const (
 	hasSubquery
 	hasStable
 	hasVolatile
-	hasPerRow         // a node whose value may differ from row to row
-	hasSession        // see NeedsSession
-	hasSessionCall    // see HasVolatileSessionCall
-	hasSessionByRow   // see NeedsSessionByRow
-	hasFoldable       // a node that Fold may replace
-	hasRoutine        // see HasRoutine
+	hasPerRow           // a node whose value may differ from row to row
+	hasSession          // see NeedsSession
+	hasSessionCall      // see HasVolatileSessionCall
+	hasSessionByRow     // see NeedsSessionByRow
+	hasFoldable         // a node that Fold may replace
+	hasRoutine          // see HasRoutine
 	hasOnDemandSubquery // see Subquery.OnDemand
 )
 
