@@ -6,6 +6,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/deparse"
@@ -15,16 +16,17 @@ import (
 // Definitions from before format.BoundDefinitions look up some names each time that they are used. Converting one binds it as a
 // reader would, and stores the result.
 
-// Unconverted returns the OIDs of the tables, views and routines of all databases that Convert would change.
-func Unconverted(snap *catalog.Snapshot) (list []object.OID) {
+// Unconverted returns the OIDs of the tables, views and routines of all databases that Convert would change. It examines only
+// those that have changed since converted, an earlier catalog that had none.
+func Unconverted(snap, converted *catalog.Snapshot) (list []object.OID) {
 	isOld := func(text catalog.StoredText) bool { return !text.Bound }
-	for t := range snap.Tables.Values() {
-		if slices.ContainsFunc(t.Texts(), isOld) || bindOwnSequences(snap, cloneColumns(t)) {
+	for _, t := range persistent.Diff(converted.Tables, snap.Tables) {
+		if t != nil && (slices.ContainsFunc(t.Texts(), isOld) || bindOwnSequences(snap, cloneColumns(t))) {
 			list = append(list, t.OID)
 		}
 	}
-	for d := range snap.Definitions.Values() {
-		if slices.ContainsFunc(d.Routine.Texts(), isOld) {
+	for _, d := range persistent.Diff(converted.Definitions, snap.Definitions) {
+		if d != nil && slices.ContainsFunc(d.Routine.Texts(), isOld) {
 			list = append(list, d.OID)
 		}
 	}
@@ -69,27 +71,38 @@ func (b *binder) convert(ctx context.Context, id object.OID) (*plan.Plan, error)
 	return &plan.Plan{Tag: "ALTER ROUTINE", Root: &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}}}, nil
 }
 
-// convertText returns the canonical form of a text. It returns nil if the text has that form already, or is not wanted.
-func (b *binder) convertText(text catalog.StoredText, wanted func(*bind.Bindings) bool) (*catalog.View, error) {
-	if text.Bound {
+// convertTogether returns the canonical forms of texts. It returns nil if they have that form already, or if none is wanted.
+func (b *binder) convertTogether(wanted func(*bind.Bindings) bool, texts ...catalog.StoredText) (stored []*catalog.View, err error) {
+	if len(texts) == 0 || texts[0].Bound {
 		return nil, nil
 	}
-	m, err := bind.Describe(b.Context, text, b.Config)
-	if err != nil || !wanted(m) {
-		return nil, err
+	bound := make([]*bind.Bindings, len(texts))
+	for i, text := range texts {
+		if bound[i], err = bind.Describe(b.Context, text, b.Config); err != nil {
+			return nil, err
+		}
+	}
+	if !slices.ContainsFunc(bound, wanted) {
+		return nil, nil
 	}
 	if err := b.Config.Catalog.Cluster.Require(format.BoundDefinitions, "this change of an object that a view, policy or routine uses"); err != nil {
 		return nil, err
 	}
-	return deparse.Store(m, text, b.Binder)
+	stored = make([]*catalog.View, len(texts))
+	for i, text := range texts {
+		if stored[i], err = deparse.Store(bound[i], text, b.Binder); err != nil {
+			return nil, err
+		}
+	}
+	return stored, nil
 }
 
-// convertTexts applies convertText to the query of a view, or to the conditions of a table's policies.
+// convertTexts converts the query of a view, or each condition of a table's policies.
 func (a *tableAlterer) convertTexts(wanted func(*bind.Bindings) bool) (converted bool, _ error) {
 	if v := a.base.View; v != nil {
-		stored, err := a.binder.convertText(catalog.StoredText{View: v, Table: a.base}, wanted)
+		stored, err := a.binder.convertTogether(wanted, catalog.StoredText{View: v, Table: a.base})
 		if stored != nil {
-			a.table.View = withQuery(a.table.View, stored)
+			a.table.View = withQuery(a.table.View, stored[0])
 		}
 		return stored != nil, err
 	}
@@ -97,9 +110,9 @@ func (a *tableAlterer) convertTexts(wanted func(*bind.Bindings) bool) (converted
 		if (*c).Names == nil {
 			return nil
 		}
-		stored, err := a.binder.convertText(catalog.StoredText{View: (*c).Source(), Table: a.base}, wanted)
+		stored, err := a.binder.convertTogether(wanted, catalog.StoredText{View: (*c).Source(), Table: a.base})
 		if stored != nil {
-			*c, converted = catalog.ConditionOf(stored), true
+			*c, converted = catalog.ConditionOf(stored[0]), true
 			a.binder.setPolicyDependencies(p)
 		}
 		return err
@@ -107,29 +120,15 @@ func (a *tableAlterer) convertTexts(wanted func(*bind.Bindings) bool) (converted
 	return converted, err
 }
 
-// convertBody applies convertText to the statements of a routine. They share the name that qualifies the arguments, so it converts
+// convertBody converts the statements of a routine. They share the name that qualifies the arguments, so it converts
 // all of them or none.
 func (b *binder) convertBody(d *catalog.Definition, wanted func(*bind.Bindings) bool) (converted bool, _ error) {
-	texts := d.Routine.Texts()
-	for _, text := range texts {
-		stored, err := b.convertText(text, wanted)
-		if err != nil {
-			return false, err
-		}
-		converted = converted || stored != nil
-	}
-	if !converted {
-		return false, nil
+	stored, err := b.convertTogether(wanted, d.Routine.Texts()...)
+	if stored == nil {
+		return false, err
 	}
 	next := *d.Routine
-	next.Body = &catalog.StandardBody{Atomic: next.Body.Atomic}
-	for _, text := range texts {
-		stored, err := b.convertText(text, func(*bind.Bindings) bool { return true })
-		if err != nil {
-			return false, err
-		}
-		next.Body.Statements = append(next.Body.Statements, stored)
-	}
+	next.Body = &catalog.StandardBody{Atomic: next.Body.Atomic, Statements: stored}
 	d.Routine = &next
 	b.setBodyDependencies(d)
 	return true, nil

@@ -1,10 +1,12 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/define"
@@ -15,19 +17,19 @@ import (
 // is restored. A conversion is a conditional change of one descriptor, so two runs are harmless.
 type definitionConverter struct {
 	*Dependencies
-	finished atomic.Uint64        // a version of the catalog that has nothing to convert
-	retries  schedule[object.OID] // by table or routine
+	finished atomic.Pointer[catalog.Snapshot] // a catalog that has nothing to convert
+	retries  schedule[object.OID]             // by table or routine
 }
 
 // list returns one job for each database that has such definitions.
 func (c *definitionConverter) list(context.Context) (list []Job, _ error) {
 	snap := c.Catalog.Catalog()
-	if !snap.Cluster.Has(format.BoundDefinitions) || c.finished.Load() == snap.Version {
+	if !snap.Cluster.Has(format.BoundDefinitions) {
 		return nil, nil
 	}
-	all, byDatabase := define.Unconverted(snap), map[object.OID][]object.OID{}
+	all, byDatabase := define.Unconverted(snap, cmp.Or(c.finished.Load(), &catalog.Snapshot{})), map[object.OID][]object.OID{}
 	if all == nil {
-		c.finished.Store(snap.Version)
+		c.finished.Store(snap)
 	}
 	for _, id := range all {
 		var schema object.OID
