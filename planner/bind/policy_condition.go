@@ -23,6 +23,7 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	noParams := pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a policy expression")
 	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: policyScope(t, n), NoParams: noParams})
 	if err == nil {
+		b.folder.KeepsNames = n.recording
 		x, err = b.folder.Fold(x)
 	}
 	if err == nil {

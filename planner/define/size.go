@@ -45,7 +45,7 @@ func (b *binder) checkCatalogCapacity() error {
 
 // fold performs constant folding on an expression of a definition and checks the size of the result.
 func (b *binder) fold(x expr.Expr) (expr.Expr, error) {
-	x, err := (&expr.ConstantFolder{Interrupt: b.Context}).Fold(x)
+	x, err := (&expr.ConstantFolder{Interrupt: b.Context, KeepsNames: true}).Fold(x)
 	if err != nil {
 		return nil, err
 	}

@@ -211,6 +211,9 @@ type ConstantFolder struct {
 	Interrupt Interrupter
 	// AllocatedBytes is the approximate memory of the constants that folding has created.
 	AllocatedBytes int64
+	// KeepsNames is set for an expression that will be stored. A constant such as 't'::regclass is then not folded into a
+	// number, which a dump or a restore could not translate.
+	KeepsNames bool
 
 	env Env
 }
@@ -243,7 +246,7 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 			return e, nil
 		}
 		for _, c := range e.children() {
-			if _, ok := c.(*Const); !ok {
+			if _, ok := c.(*Const); !ok || f.KeepsNames && elementType(c.Type()).IsOIDAlias() && !elementType(e.Type()).IsOIDAlias() {
 				return foldLogic(f.Interrupt, e)
 			}
 		}
