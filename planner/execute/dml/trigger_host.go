@@ -68,6 +68,8 @@ func (h triggerHost) Call(ctx context.Context, ev *trigger.Event) (datum.Datum, 
 		return datum.Null, err
 	}
 	h.wr.Env.Yield() // the function asks for time slices of its own
+	// A function that is not volatile sees the state before the statement, even in an AFTER trigger.
+	defer h.wr.Tx.ReadWriteSet().ReadStatementSnapshot()()
 	return h.wr.Tx.Triggers.Call(ctx, h.wr.Settings.Routines, ev)
 }
 
