@@ -31,8 +31,11 @@ func (s *Session) runsConcurrently(p *plan.Plan) bool {
 // conflicts, so it needs none of the state of a multi-statement transaction.
 func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datum, settings *stmt.Settings) (e *execute.Execution, joined bool, err error) {
 	x, lock := s.backend.deps.Executor, p.RowLock()
-	if s.tx.Modes.ReadOnly && (!p.ReadOnly || lock != nil) && !s.temporary.WritesOnlyTempTables(p) {
-		return nil, false, txnblock.ErrReadOnly(p, lock)
+	if !p.ReadOnly || lock != nil {
+		if s.tx.Modes.ReadOnly && !s.temporary.WritesOnlyTempTables(p) {
+			return nil, false, txnblock.ErrReadOnly(p, lock)
+		}
+		s.tx.MayWrite = true
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
 	// so if this session waits in turn, deadlock detection needs a transaction ID to identify it.

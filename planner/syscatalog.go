@@ -78,6 +78,9 @@ func (s *Session) viewConfig(snap *catalog.Snapshot, held *memory.Reservation) b
 
 // callCatalog implements system information functions such as pg_get_expr.
 func (s *Session) callCatalog(function string, args []datum.Datum) (datum.Datum, error) {
+	if strings.HasSuffix(function, "_if_assigned") && s.tx.Number == 0 && !s.tx.MayWrite {
+		return datum.Null, nil
+	}
 	switch function {
 	case "pg_postmaster_start_time", "pg_conf_load_time":
 		return datum.NewTimestampTZ(datum.Micros(s.backend.started)), nil

@@ -18,9 +18,10 @@ type Block struct {
 	Begin func(txn.Options) *txn.Transaction // creates txn
 
 	Machine
-	Modes   Modes
-	Queried bool  // a query has run, so the modes are fixed
-	Number  int64 // the result of txid_current; 0 until it is needed
+	Modes    Modes
+	Queried  bool  // a query has run, so the modes are fixed
+	MayWrite bool  // a statement that can write or lock rows has started
+	Number   int64 // the result of txid_current; 0 until it is needed
 
 	// Txn tracks the reads and writes of the transaction's statements. It is nil until a statement needs it, and
 	// stays nil for a statement that runs as its own transaction.
