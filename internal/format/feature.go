@@ -155,6 +155,9 @@ var EveryChange = Feature{14}
 // LibcCollations lets a collation of the provider libc sort as glibc does.
 var LibcCollations = Feature{14}
 
+// LocaleFormats adds datum.Format.Currency and ForeignNames.
+var LocaleFormats = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

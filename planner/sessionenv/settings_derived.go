@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -56,6 +57,10 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	}
 	if digits := number("extra_float_digits"); digits <= 0 {
 		f.RoundFloats, f.ExtraFloatDigits = true, int(digits)
+	}
+	currency, foreign := settings.Currency(get("lc_monetary")), !settings.IsEnglish(get("lc_time"))
+	if (currency != datum.NoCurrency || foreign) && ss.Identity.Catalog.Current().Cluster.Has(format.LocaleFormats) {
+		f.Currency, f.ForeignNames = currency, foreign
 	}
 	zone := get("timezone")
 	if loc, err := datum.ParseTimeZone(zone); err == nil {

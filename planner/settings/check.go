@@ -237,11 +237,37 @@ func checkTextSearchConfig(s *Setting, value string) (string, error) {
 	return "pg_catalog." + datum.TextSearchName(datum.RegConfig, oid), nil
 }
 
+// localeName reduces the name of a locale to its language and territory, such as en_US. It returns "" for the locale C.
+func localeName(value string) string {
+	locale, _, _ := strings.Cut(strings.ReplaceAll(value, "-", "_"), ".")
+	if locale == "C" || locale == "POSIX" {
+		return ""
+	}
+	return locale
+}
+
+// Currency returns the currency symbol for a value of lc_monetary.
+func Currency(value string) datum.Currency {
+	switch localeName(value) {
+	case "":
+		return datum.NoCurrency
+	case "en_AU", "en_CA", "en_NZ", "en_US":
+		return datum.Dollar
+	}
+	return datum.OtherCurrency
+}
+
+// IsEnglish reports whether a value of lc_time has English names for months and days.
+func IsEnglish(value string) bool {
+	locale := localeName(value)
+	return locale == "" || strings.HasPrefix(locale, "en_")
+}
+
 // checkNumericLocale accepts only the locales that are known to write 1,234.5. With another one, to_number would mistake
 // a decimal comma for a group separator.
 func checkNumericLocale(s *Setting, value string) (string, error) {
-	switch locale, _, _ := strings.Cut(strings.ReplaceAll(value, "-", "_"), "."); locale {
-	case "", "C", "POSIX", "en_AU", "en_CA", "en_GB", "en_IE", "en_IN", "en_NZ", "en_US", "ja_JP", "ko_KR", "zh_CN", "zh_TW":
+	switch localeName(value) {
+	case "", "en_AU", "en_CA", "en_GB", "en_IE", "en_IN", "en_NZ", "en_US", "ja_JP", "ko_KR", "zh_CN", "zh_TW":
 		return value, nil
 	}
 	return "", pgerror.NotSupported("%s = %s", s.Name, value).WithDetail("Numbers always have a decimal point, and commas between groups.")

@@ -49,6 +49,9 @@ type Format struct {
 	// shortest form that round-trips.
 	RoundFloats      bool
 	ExtraFloatDigits int
+	// Currency follows lc_monetary. ForeignNames is set if lc_time is not English.
+	Currency     Currency
+	ForeignNames bool
 	// Now is the time used for inputs such as 'now' and 'today', in microseconds since 2000-01-01 UTC. If it is 0,
 	// as it must be inside a partition, those inputs are rejected with 0A000.
 	Now int64
@@ -61,6 +64,16 @@ type Format struct {
 	// bit strings and jsonb. If it is nil, memory is not limited.
 	Reserve func(bytes int64) error
 }
+
+// Currency selects the symbol that the template pattern L stands for.
+type Currency uint8
+
+// The values are stored in Raft logs.
+const (
+	NoCurrency Currency = iota // a space, as in the locale C
+	Dollar
+	OtherCurrency // is not supported
+)
 
 // CatalogNames resolves the names of catalog objects for text input and output.
 type CatalogNames interface {

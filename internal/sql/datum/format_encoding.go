@@ -11,7 +11,10 @@ import (
 // other setting differs from its default, a number that packs all other settings follows. The result is stored in
 // Raft logs.
 func (f *Format) Encode(zone string) string {
-	n := int(f.DateStyle) | int(f.DateOrder)<<2 | int(f.IntervalStyle)<<4
+	n := int(f.DateStyle) | int(f.DateOrder)<<2 | int(f.IntervalStyle)<<4 | int(f.Currency)<<12
+	if f.ForeignNames {
+		n |= 1 << 14
+	}
 	if f.ByteaEscape {
 		n |= 1 << 6
 	}
@@ -46,6 +49,7 @@ func ParseFormat(text string) (*Format, error) {
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "invalid encoded format settings: \"%s\"", rest)
 	}
 	f.DateStyle, f.DateOrder, f.IntervalStyle = DateStyle(n&3), DateOrder(n>>2&3), IntervalStyle(n>>4&3)
-	f.ByteaEscape, f.RoundFloats, f.ExtraFloatDigits = n>>6&1 == 1, n>>7&1 == 1, -int(n>>8)
+	f.ByteaEscape, f.RoundFloats, f.ExtraFloatDigits = n>>6&1 == 1, n>>7&1 == 1, -int(n>>8&15)
+	f.Currency, f.ForeignNames = Currency(n>>12&3), n>>14&1 == 1
 	return f, nil
 }

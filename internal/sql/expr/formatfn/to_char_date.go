@@ -17,8 +17,9 @@ var dateFields = strings.Fields("A.D. A.M. AD AM B.C. BC CC DAY DDD DD DY D FF1 
 
 // dateTemplate is a parsed template for dates and times. fx is true in fixed-format (FX) mode.
 type dateTemplate struct {
-	items []dateItem
-	fx    bool
+	items              []dateItem
+	fx                 bool
+	hasTranslatedNames bool // TM precedes the name of a month or a day
 }
 
 // templateOf returns the parsed date or number template for source, using the call's cached pattern if it matches.
@@ -73,6 +74,7 @@ func parseDateTemplate(s string) (*dateTemplate, error) {
 		if f, w := dateField(rest); f != "" {
 			it.field, it.written, s = f, w, rest[len(w):]
 			it.fill = it.fill || translated && (f == "MONTH" || f == "DAY") // translated names are not padded
+			t.hasTranslatedNames = t.hasTranslatedNames || translated && (f == "MONTH" || f == "MON" || f == "DAY" || f == "DY")
 			if len(s) >= 2 && (s[:2] == "TH" || s[:2] == "th") {
 				it.th, s = s[:2], s[2:]
 			}
@@ -155,7 +157,7 @@ func dateToChar(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, err
 	if a[1].Text() == "" {
 		return datum.Datum{}, nil
 	}
-	template, err := templateOf(c, a[1].Text(), parseDateTemplate)
+	template, err := dateTemplateOf(env, c, a[1].Text())
 	if err != nil {
 		return datum.Datum{}, err
 	}

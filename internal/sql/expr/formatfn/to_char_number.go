@@ -23,12 +23,12 @@ func numberToChar(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, e
 	if a[1].Text() == "" {
 		return sqlfn.CheckedText("")
 	}
-	t, err := templateOf(c, a[1].Text(), parseNumberTemplate)
+	t, currency, err := numberTemplateOf(env, c, a[1].Text())
 	if err != nil {
 		return datum.Datum{}, err
 	}
 	d, digits := decimalArg(a[0], c.ArgType(0))
-	w := &numberWriter{t: t, sign: '+'}
+	w := &numberWriter{t: t, sign: '+', currency: currency}
 	switch {
 	case t.roman:
 		if digits > 0 {
@@ -154,9 +154,10 @@ func plainText(n mathfn.ScaledInt) string {
 
 // numberWriter formats a number one template position at a time, following PostgreSQL's NUM_processor.
 type numberWriter struct {
-	t    *numberTemplate
-	b    strings.Builder
-	sign byte
+	t        *numberTemplate
+	b        strings.Builder
+	sign     byte
+	currency byte
 
 	number         string // the digits and the decimal point
 	at             int    // current index into number
@@ -295,8 +296,8 @@ func (w *numberWriter) write() string {
 			w.blankUnless(w.sign == '+', '+')
 		case "SG":
 			w.b.WriteByte(w.sign)
-		case "L": // the currency symbol of the C locale
-			w.b.WriteByte(' ')
+		case "L":
+			w.b.WriteByte(w.currency)
 		case "TH":
 			if w.sign != '-' && !w.t.decimal && !w.t.roman && !strings.HasPrefix(w.number, "#") {
 				w.invalidOrdinal = w.invalidOrdinal || w.number == "NaN" || w.number == "Infinity" || w.number == "."

@@ -31,8 +31,8 @@ type dateReader struct {
 	negative, hasZone, minus                                 bool
 }
 
-func toDate(_ *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	r, err := readDate(c, a[0].Text(), a[1].Text())
+func toDate(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	r, err := readDate(env, c, a[0].Text(), a[1].Text())
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -47,7 +47,7 @@ func toDate(_ *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
 }
 
 func toTimestamp(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	r, err := readDate(c, a[0].Text(), a[1].Text())
+	r, err := readDate(env, c, a[0].Text(), a[1].Text())
 	if err != nil {
 		return datum.Datum{}, err
 	}
@@ -79,8 +79,8 @@ func toTimestamp(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, er
 	return datum.ApplyMod(v, datum.TimestampTZ.WithMod(int32(r.precision)), false)
 }
 
-func readDate(c sqlfn.Call, s, template string) (*dateReader, error) {
-	t, err := templateOf(c, template, parseDateTemplate)
+func readDate(env *sqlfn.Env, c sqlfn.Call, s, template string) (*dateReader, error) {
+	t, err := dateTemplateOf(env, c, template)
 	if err != nil {
 		return nil, err
 	}

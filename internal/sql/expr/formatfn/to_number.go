@@ -12,8 +12,8 @@ import (
 
 // toNumber implements to_number(text, template). It reads digits at the template's digit positions and skips all
 // other characters.
-func toNumber(_ *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	t, err := templateOf(c, a[1].Text(), parseNumberTemplate)
+func toNumber(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	t, _, err := numberTemplateOf(env, c, a[1].Text())
 	switch {
 	case err != nil:
 		return datum.Datum{}, err
