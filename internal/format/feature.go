@@ -155,6 +155,9 @@ var EveryChange = Feature{14}
 // LibcCollations lets a collation of the provider libc sort as glibc does.
 var LibcCollations = Feature{14}
 
+// CollatedJSON lets collation_keys take a jsonb value.
+var CollatedJSON = Feature{14}
+
 // LocaleFormats adds datum.Format.Currency and ForeignNames.
 var LocaleFormats = Feature{14}
 

@@ -81,6 +81,11 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		if len(b.names.tables) > 0 && b.columns.system.asksAgeOfRow(e, x) {
 			return nil, errXminAsTransactionID()
 		}
+		if e.Name == "width_bucket" && len(x) == 2 {
+			if err := b.collations.arrayKeys(x); err != nil {
+				return nil, err
+			}
+		}
 		call, err := expr.NewFunction(builtinName(e), x...)
 		if err == nil {
 			b.noteBuiltinCall(e.Name, call)

@@ -280,6 +280,8 @@ func (c *collationBinder) localeOf(d *derivation, t datum.Type) (string, error) 
 	switch {
 	case t.Kind() == datum.KindRecord:
 		return c.rowLocales(d, t)
+	case t.Is(datum.JSONB) && c.config.Catalog.Cluster.Has(format.CollatedJSON): // its strings always have the default collation
+		return c.config.Catalog.DefaultCollation().Tag, nil
 	case !t.IsCollatable() || t.Is(datum.NodeTree) || t.Is(datum.Name) && d == nil:
 		return "", nil
 	case d == nil:
@@ -302,7 +304,7 @@ func (c *collationBinder) rowLocales(d *derivation, t datum.Type) (string, error
 	fields, locales := c.fieldCollations(d, t), make([]string, len(row.Types))
 	for i, field := range row.Types {
 		var err error
-		if elem, _ := field.Elem(); field.Kind() == datum.KindRecord || elem.Kind() == datum.KindRecord {
+		if holdsRows(field) {
 			locales[i] = ofDatabase
 		} else if locales[i], err = c.localeOf(derivationAt(fields, i), field); err != nil {
 			return "", err
@@ -463,7 +465,7 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 	if replaced, err := b.collations.sortKeys(b.collations.inputs, args); err != nil || !replaced {
 		return x, err
 	}
-	if !x.Type().IsCollatable() {
+	if holdsRows(x.Type()) {
 		return nil, pgerror.NotSupported("GREATEST or LEAST of rows under a collation other than \"C\"")
 	}
 	key, err := expr.NewMinMax(b.ctx, !e.Least, args...)
@@ -473,10 +475,16 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 	return expr.SortKeyValue(key, x.Type())
 }
 
+// holdsRows reports whether t is a row or an array of rows, whose sort keys cannot be converted back.
+func holdsRows(t datum.Type) bool {
+	elem, _ := t.Elem()
+	return t.Kind() == datum.KindRecord || elem.Kind() == datum.KindRecord
+}
+
 // collateAggregate makes min and max compare sort keys if necessary, by changing args. It returns the function that
 // converts the value of the aggregate back, which does nothing in all other cases.
 func (c *collationBinder) collateAggregate(e *ast.Call, args []expr.Expr) (func(expr.Expr) (expr.Expr, error), error) {
-	if e.Name != "min" && e.Name != "max" || len(args) != 1 || !args[0].Type().IsCollatable() {
+	if e.Name != "min" && e.Name != "max" || len(args) != 1 || holdsRows(args[0].Type()) {
 		return sameExpr, nil
 	}
 	t := args[0].Type()
@@ -493,7 +501,7 @@ func sameExpr(x expr.Expr) (expr.Expr, error) { return x, nil }
 func keyToValue(t datum.Type) func(expr.Expr) (expr.Expr, error) {
 	return func(key expr.Expr) (expr.Expr, error) {
 		switch {
-		case !key.Type().IsCollatable():
+		case holdsRows(key.Type()):
 			return nil, pgerror.NotSupported("an ordered-set aggregate of rows under a collation other than \"C\"")
 		case t.Is(datum.Char) && key.Type().IsString():
 			return expr.SortKeyValue(key, t)

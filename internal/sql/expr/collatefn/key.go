@@ -2,6 +2,7 @@ package collatefn
 
 import (
 	"encoding/hex"
+	"regexp"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -20,7 +21,7 @@ const (
 	ClauseOID = 90902 // collation_clause(value, name) returns the value; it keeps a COLLATE clause in a stored expression
 	// UserClauseOID is collation_clause for a collation that CREATE COLLATION has made, which it takes by OID.
 	UserClauseOID = 90903
-	// KeysOID is collation_keys(value, locales), which replaces the strings in an array, a row or a citext with their
+	// KeysOID is collation_keys(value, locales), which replaces the strings in an array, a row, a jsonb or a citext with their
 	// sort keys. locales is one locale, or a comma-separated list that has one for each field of a row.
 	KeysOID   = 90904
 	ValuesOID = 90905 // collation_values(keys) is the inverse of collation_keys for a value that contains no row
@@ -146,6 +147,8 @@ func (c *collators) keys(env *sqlfn.Env, v, locales datum.Datum) (datum.Datum, e
 	case locales.Text() == "":
 	case v.Kind() == datum.KindText || v.Kind() == datum.KindCIText:
 		return c.key(env, v, locales)
+	case v.Kind() == datum.KindJSONB:
+		return mapJSONStrings(env, v, func(x datum.Datum) (datum.Datum, error) { return c.key(env, x, locales) })
 	case v.Kind() == datum.KindArray:
 		return mapElements(env, v, func(x datum.Datum) (datum.Datum, error) { return c.keys(env, x, locales) })
 	case v.Kind() == datum.KindRecord:
@@ -160,7 +163,7 @@ func (c *collators) keys(env *sqlfn.Env, v, locales datum.Datum) (datum.Datum, e
 			if more {
 				list = rest
 			}
-			if t := row.Types[i]; isString(t) || t.Kind() == datum.KindRecord || t.IsArray() {
+			if t := row.Types[i]; hasStrings(t) {
 				if x, err = c.keys(env, x, datum.NewText(locale)); err != nil {
 					return datum.Datum{}, err
 				}
@@ -176,16 +179,40 @@ func valuesOfKeys(env *sqlfn.Env, v datum.Datum) (datum.Datum, error) {
 	switch v.Kind() {
 	case datum.KindText, datum.KindCIText:
 		return valueOfKey(v)
+	case datum.KindJSONB:
+		return mapJSONStrings(env, v, valueOfKey)
 	case datum.KindArray:
-		return mapElements(env, v, valueOfKey)
+		return mapElements(env, v, func(x datum.Datum) (datum.Datum, error) { return valuesOfKeys(env, x) })
 	}
 	return v, nil
 }
 
-// mapElements applies f to the strings and rows in an array.
+var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// mapJSONStrings applies f to the strings and the names of fields in a jsonb value. The fields keep their order, in which they
+// are compared.
+func mapJSONStrings(env *sqlfn.Env, v datum.Datum, f func(datum.Datum) (datum.Datum, error)) (datum.Datum, error) {
+	var parts []string
+	rest := datum.ViewJSON(v).Raw()
+	for at := jsonString.FindStringIndex(rest); at != nil; at = jsonString.FindStringIndex(rest) {
+		s, _, err := datum.ViewJSON(datum.NewJSON(rest[at[0]:at[1]])).Text()
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		mapped, err := f(datum.NewText(s))
+		if err != nil {
+			return datum.Datum{}, err
+		}
+		parts, rest = append(parts, rest[:at[0]], datum.QuoteJSON(mapped.Text())), rest[at[1]:]
+	}
+	text, err := env.Concat(append(parts, rest)...)
+	return datum.NewJSONB(text), err
+}
+
+// mapElements applies f to the elements of an array, if they can have strings.
 func mapElements(env *sqlfn.Env, v datum.Datum, f func(datum.Datum) (datum.Datum, error)) (datum.Datum, error) {
 	a := v.Array()
-	if !isString(a.Elem) && a.Elem.Kind() != datum.KindRecord {
+	if !hasStrings(a.Elem) {
 		return v, nil
 	}
 	elems, err := env.AllocElements(len(a.Elems))
@@ -204,7 +231,9 @@ func mapElements(env *sqlfn.Env, v datum.Datum, f func(datum.Datum) (datum.Datum
 	return datum.NewArrayDims(a.Elem, a.Dims, elems), nil
 }
 
-func isString(t datum.Type) bool { return t.IsString() || t.Is(datum.CIText) }
+func hasStrings(t datum.Type) bool {
+	return t.IsString() || t.Is(datum.CIText) || t.Is(datum.JSONB) || t.Kind() == datum.KindRecord || t.IsArray()
+}
 
 func valueOfKey(key datum.Datum) (datum.Datum, error) {
 	_, s, _ := strings.Cut(key.Text(), keyEnd)
