@@ -267,7 +267,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.queries.expandSubtables(p); err != nil {
 		return err
 	}
-	if err := b.queries.checkPopulated(); err != nil {
+	if err := firstError(b.queries.checkPopulated(), b.Exprs.tenantChanges.check(b.Names.tables)); err != nil {
 		return err
 	}
 	if err := b.builder.build(p, len(params.Types())); err != nil {

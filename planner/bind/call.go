@@ -88,19 +88,22 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 		}
 		call, err := expr.NewFunction(builtinName(e), x...)
 		if err == nil {
-			b.noteBuiltinCall(e.Name, call)
+			b.noteBuiltinCall(e, call, p)
 		}
 		return call, err
 	})
 }
 
 // noteBuiltinCall records the side effects of a call of a built-in function.
-func (b *ExprBinder) noteBuiltinCall(name string, call expr.Expr) {
+func (b *ExprBinder) noteBuiltinCall(e *ast.Call, call expr.Expr, p *ClauseContext) {
 	b.callsVolatile = b.callsVolatile || expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile
-	if slices.Contains(stateWriters, name) {
+	if slices.Contains(stateWriters, e.Name) {
 		b.noteStateChanges(call)
 	}
-	if name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
+	if e.Name == "set_config" && p.arguments == nil { // an inlined function must behave like one that is called
+		b.tenantChanges.note(e, call)
+	}
+	if e.Name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
 		b.noteCall(expr.Volatile)
 	}
 }

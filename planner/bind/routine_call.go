@@ -32,7 +32,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case m == nil && isPlainBuiltin(e, args): // binding the arguments again would double the work at each nesting level
 		x, err := expr.NewFunction(e.Name, args...)
 		if err == nil {
-			b.noteBuiltinCall(e.Name, x)
+			b.noteBuiltinCall(e, x, p)
 		}
 		return x, withErrorPosition(err, e, e.Args)
 	case m == nil:
