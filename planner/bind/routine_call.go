@@ -51,6 +51,9 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case p.series == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "set-returning functions are not allowed in %s", p.Name).At(e.Position())
 	}
+	if p.Scope != nil && len(p.Scope.relations) > 0 {
+		b.routines.AddRepeatedSet()
+	}
 	return p.series.add(b, []*plan.Series{b.routineSeries(call)}, e, p)
 }
 

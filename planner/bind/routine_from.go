@@ -24,6 +24,9 @@ type routineRows struct {
 // routineSeries returns the stage that produces the values of a set-returning function.
 func (b *ExprBinder) routineSeries(call *expr.RoutineCall) *plan.Series {
 	b.noteCall(call.Volatility)
+	if slices.ContainsFunc(call.Args, expr.DiffersByRow) {
+		b.routines.AddRepeatedSet()
+	}
 	return &plan.Series{Kind: plan.RoutineSet, Routine: call, Args: slices.Clone(call.Args), Type: call.Typ}
 }
 

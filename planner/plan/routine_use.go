@@ -21,6 +21,15 @@ const firesTriggers RoutineUse = 1 << 7
 // AddTriggers records that the statement may fire triggers.
 func (u *RoutineUse) AddTriggers() { *u |= firesTriggers }
 
+// repeatsSet is the element of a RoutineUse for a set-returning function that may be called for each row.
+const repeatsSet RoutineUse = 1 << 6
+
+// AddRepeatedSet records that the statement may call a set-returning function for each row.
+func (u *RoutineUse) AddRepeatedSet() { *u |= repeatsSet }
+
+// RepeatsSet reports whether AddRepeatedSet was called.
+func (u RoutineUse) RepeatsSet() bool { return u&repeatsSet != 0 }
+
 // Has reports whether the statement's expressions may call a routine of the given volatility.
 func (u RoutineUse) Has(v expr.Volatility) bool { return u&(1<<v) != 0 }
 

@@ -102,6 +102,9 @@ func traitsOf(e Expr) traits {
 // HasColumns reports whether an expression reads the row.
 func HasColumns(e Expr) bool { return hasTraits(e, hasColumn) }
 
+// DiffersByRow reports whether an expression is volatile, or reads a row of its own query or of an enclosing one.
+func DiffersByRow(e Expr) bool { return hasTraits(e, hasPerRow) }
+
 // HasParams reports whether an expression reads parameters.
 func HasParams(e Expr) bool { return hasTraits(e, hasParam) }
 

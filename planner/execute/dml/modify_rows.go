@@ -23,6 +23,9 @@ import (
 // whether the query's result has changed by the time the rows are written.
 func (wr *Writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
+		if wr.writesRowByRow(ctx) {
+			wr.Scanner.WriteRowByRow()
+		}
 		if m.Table.IsView() {
 			return wr.modifyView(ctx, m, triggers)
 		}

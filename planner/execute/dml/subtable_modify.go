@@ -44,15 +44,16 @@ type subtableWrite struct {
 	triggers *trigger.Write
 }
 
-// modifySubtables finds and locks all rows before it writes any, so that no trigger fires before a restart.
+// modifySubtables finds and locks all rows before it writes any, so that no trigger fires before a restart. The
+// exception is a statement whose functions must see the rows that it has written.
 func (wr *Writer) modifySubtables(ctx context.Context, m *plan.ModifyRows, named *trigger.Write) error {
 	defer wr.hideOwnWrites()()
 	s := &subtableModify{wr: wr, m: m, named: named, writes: make(map[subtableWriteID]*subtableWrite)}
-	found, err := wr.Run.Open(m.Source)
-	if err != nil {
-		return err
+	var err error
+	if s.source, err = wr.Run.Open(m.Source); err == nil && !wr.writesRowByRow(ctx) {
+		s.source, err = wr.Run.Materialize(ctx, s.source)
 	}
-	if s.source, err = wr.Run.Materialize(ctx, found); err != nil {
+	if err != nil {
 		return err
 	}
 	defer s.source.Close()

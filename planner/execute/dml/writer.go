@@ -151,7 +151,7 @@ func (wr *Writer) Finish(ctx context.Context) error {
 }
 
 // writesRowByRow reports whether the statement must write each row before it computes the next one, because it calls a
-// volatile function that may access tables. A set-returning function does not count, because it usually supplies all rows.
+// volatile function that may access tables. A set-returning function that runs once does not count, because it supplies all rows.
 func (wr *Writer) writesRowByRow(ctx context.Context) bool {
 	if !wr.Plan.Routines.Has(expr.Volatile) || wr.Purpose == stmt.TableRewrite {
 		return false
@@ -160,7 +160,7 @@ func (wr *Writer) writesRowByRow(ctx context.Context) bool {
 	var called []*catalog.Routine
 	for _, ref := range wr.Plan.Definitions {
 		if d := snap.Definitions.Get(ref.OID); d != nil && d.Routine != nil {
-			if r := d.Routine; r.Volatility == catalog.VolatileRoutine && !r.ReturnsSet && !r.Returns.Type.Is(catalog.TriggerType) {
+			if r := d.Routine; r.Volatility == catalog.VolatileRoutine && (!r.ReturnsSet || wr.Plan.Routines.RepeatsSet()) && !r.Returns.Type.Is(catalog.TriggerType) {
 				called = append(called, r)
 			}
 		}

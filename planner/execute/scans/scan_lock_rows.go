@@ -58,7 +58,10 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 	})
 }
 
-// openLockRows locks and materializes all rows of a LockRows stage, unless it takes its locks on fetch.
+// WriteRowByRow makes an UPDATE or DELETE compute and lock each row only after it has written the previous one.
+func (sc *Scanner) WriteRowByRow() { sc.writesRowByRow = true }
+
+// openLockRows locks and materializes all rows of a LockRows stage, unless it takes its locks on fetch or row by row.
 func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if !sc.locksLater(s) {
 		return sc.Run.Open(s.Input)
@@ -75,6 +78,10 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		return nil, err
 	}
 	locker := &rowLocker{sc: sc, plan: s, input: input, needed: needed, memory: sc.Run.Memory("FOR UPDATE")}
+	if sc.writesRowByRow && s.Tables[0].Scan.Lock.Implied {
+		locker.rowByRow = true
+		return rowByRowLocker{locker}, nil
+	}
 	var kept operator.Rows
 	if sc.Settings.FetchLocks == s {
 		kept, err = sc.lockRowsOnFetch(ctx, locker)
@@ -88,6 +95,22 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		return kept, nil
 	}
 	return &lockedRows{Rows: kept, tx: sc.Tx, tables: s.Tables[:s.NumLocked()], writeSeq: sc.Tx.ReadWriteSet().WriteSeq()}, nil
+}
+
+// rowByRowLocker returns the rows of a write whose functions must see the rows that it has written so far.
+type rowByRowLocker struct{ *rowLocker }
+
+// Next implements operator.Rows. After a row has changed, it only locks the others, because the statement will be restarted.
+func (r rowByRowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	for {
+		row, ok, err := r.rowLocker.Next(ctx)
+		if !ok {
+			return nil, false, r.sc.recordProvisionalReads(ctx, err)
+		}
+		if r.changed == nil {
+			return row, true, nil
+		}
+	}
 }
 
 // lockedRows returns rows whose objects are already locked. The rows were all read in advance, so it skips any row
@@ -137,7 +160,8 @@ type rowLocker struct {
 	changed *catalog.Table  // table of a changed row; the statement restarts after locking the rest
 	// onFetch means that the rows are locked as they are fetched. The statement cannot restart then. It has SKIP LOCKED, so it
 	// skips a changed row, as it would have done a moment earlier, while the writer held the lock.
-	onFetch bool
+	onFetch  bool
+	rowByRow bool // see rowByRowLocker
 }
 
 // joinedRow is a row of a join, with one object id per table.
@@ -151,6 +175,9 @@ func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.batch) == 0 {
 		if done := r.ended || r.needed == 0; done && r.changed != nil {
 			r.sc.outdated = true
+			if r.rowByRow {
+				r.sc.Tx.Locks.KeepPastSavepoint() // the rollback of the written rows must not release them
+			}
 			return nil, false, routing.MarkRestartable(txn.ErrConflict(r.changed, &command.Conflict{}))
 		} else if done {
 			return nil, false, nil
@@ -181,7 +208,7 @@ func (r *rowLocker) Close() {
 func (r *rowLocker) read(ctx context.Context) error {
 	r.memory.Release()
 	for total := int64(0); !fillsLockBatch(r.sc.Tx, len(r.batch), total) && int64(len(r.batch)) != r.needed; {
-		if r.onFetch && len(r.batch) == r.sc.fetchBatchRows() {
+		if r.onFetch && len(r.batch) == r.sc.fetchBatchRows() || r.rowByRow && r.changed == nil && len(r.batch) == 1 {
 			break
 		}
 		values, ok, err := r.input.Next(ctx)

@@ -41,7 +41,8 @@ type scanState struct {
 	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
 	snapshotRevisions map[object.ID]object.Revision
 
-	outdated bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
+	writesRowByRow bool // see WriteRowByRow
+	outdated       bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
 	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
 	// the first rows that remain.
 	restartLocksOtherRows bool
