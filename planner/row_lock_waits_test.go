@@ -196,6 +196,12 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 		B $ RETURNING @id waits
 		A COMMIT
 		B -> 2`},
+	{"a ctid in a variable does not find a row that changes during the wait", ``, `
+		A UPDATE t SET n = 1 WHERE id = 1
+		B DO 'DECLARE list tid[] := ARRAY(SELECT ctid FROM t WHERE id <= 2); BEGIN DELETE FROM t WHERE ctid = ANY (list); END' waits
+		A COMMIT
+		B
+		B SELECT id FROM t WHERE id <= 2 -> 1`},
 }
 
 // TestRowLockWaits checks that the placement of a table does not change which statements wait for each other.

@@ -79,7 +79,7 @@ type modifyBinder struct {
 	isRewrite bool
 	// beforeTriggers means that the statement fires triggers before it writes. See hasBeforeTriggers.
 	beforeTriggers bool
-	// byCTID means that WHERE compares the ctid of the target with the result of a query. See plan.Lock.SkipsChanged.
+	// byCTID means that WHERE reads the ctid of the target. See plan.Lock.SkipsChanged.
 	byCTID bool
 	// isMergeAction means that the statement implements a WHEN MATCHED clause. Its rows must pass targetChecks.
 	isMergeAction bool
@@ -124,7 +124,7 @@ func (m *modifyBinder) bind(where ast.Expr, returning []ast.SelectItem) (err err
 			return err
 		}
 	}
-	m.byCTID = m.target.relation.readsCTID && m.where != nil && (m.from != nil || expr.HasSubquery(m.where))
+	m.byCTID = m.target.relation.readsCTID
 	if m.where, err = m.target.restrictToView(m.where); err != nil {
 		return err
 	}

@@ -128,6 +128,11 @@ func (p *Plan) HasMultipleReads() bool {
 		}
 	}
 	source, ok := p.source()
+	if _, writes := p.Root.(*ModifyRows); writes {
+		if lock := p.LockOf(source); lock != nil && lock.SkipsChanged { // it reads each row before and after the lock
+			return true
+		}
+	}
 	if !ok || p.isLinear(source) {
 		return false
 	}
