@@ -126,9 +126,14 @@ func (p *portal) Start(ctx context.Context) error {
 }
 
 func (p *portal) startRun(ctx context.Context) error {
-	p.Starting = true
-	defer func() { p.Starting = false }()
+	defer p.markRunning()()
 	return p.run.start(ctx)
+}
+
+// markRunning keeps the routines of the portal's statement from using or closing the portal, until end is called.
+func (p *portal) markRunning() (end func()) {
+	p.Running = true
+	return func() { p.Running = false }
 }
 
 // Portal describes a portal.

@@ -50,7 +50,7 @@ func (r *statementRun) declare(ctx context.Context, d *ast.DeclareCursor) error 
 	if err = p.Held.Add(ctx, parameterBytes(r.params)); err == nil {
 		err = cursor.startRun(ctx)
 	}
-	if err == nil && !cursor.run.locksOnFetch() {
+	if err == nil && !cursor.run.worksOnFetch() {
 		err = cursor.run.peek(ctx) // computing the first row fixes the cursor's snapshot
 	}
 	if err != nil {
@@ -71,7 +71,10 @@ func errCursorLocks(d *ast.DeclareCursor) error {
 }
 
 // Next implements portals.Run.
-func (p *portal) Next(ctx context.Context) ([]datum.Datum, bool, error) { return p.run.next(ctx) }
+func (p *portal) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	defer p.markRunning()()
+	return p.run.next(ctx)
+}
 
 // ExpectRows implements portals.Run.
 func (p *portal) ExpectRows(n int64) { p.run.expectRows(n) }
@@ -111,6 +114,7 @@ func (p *portal) Adopt(rows *portals.CursorRows) {
 
 // Materialize stores the remaining rows of a portal, to be returned later. Rows beyond work_mem go to a temporary file.
 func (p *portal) Materialize(ctx context.Context, settings *stmt.Settings) (err error) {
+	defer p.markRunning()()
 	r, rest := &p.run, stmt.NewRowBuffer(ctx, settings)
 	if r.peeked && r.peekedOK {
 		err = rest.Add(ctx, r.peekedRow)
@@ -136,7 +140,7 @@ func (p *portal) Materialize(ctx context.Context, settings *stmt.Settings) (err 
 // BufferBefore implements portals.Run.
 func (p *portal) BufferBefore(ctx context.Context, writes *plan.Plan) error {
 	r := &p.run
-	readsLater := r.returnedRow && r.result != nil && r.plan != nil && r.plan.ReadsAfterFirstRow() && !r.locksOnFetch()
+	readsLater := r.returnedRow && r.result != nil && r.plan != nil && r.plan.ReadsAfterFirstRow() && !r.worksOnFetch()
 	_, buffered := r.result.(*bufferedResult)
 	if !readsLater || buffered || !slices.ContainsFunc(r.plan.Tables, writes.MayChange) {
 		return nil

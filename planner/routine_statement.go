@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/portals"
 	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 // routineStatements runs the statements of routines. It implements calls.Runner.
@@ -24,14 +25,14 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 		if !streamed {
 			r.close()
 		}
-		s.frame.Effects.Merge(&r.effects)
+		r.passEffects()
 	}()
 	if err := r.start(ctx); err != nil {
 		return nil, err
 	}
 	result := &routine.Result{}
 	var err error
-	if streamed = r.locksOnFetch(); streamed {
+	if streamed = r.worksOnFetch(); streamed {
 		result.Rows = s.streamRows(r, demand.Loop)
 	} else if result.Rows, err = r.bufferForRoutine(ctx, demand.MaxRows); err != nil {
 		return nil, err
@@ -47,6 +48,12 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 	}
 	result.Tag, result.RowCount = calls.SplitTag(r.result.Tag(r.rowCount), r.rowCount)
 	return result, nil
+}
+
+// passEffects hands the side effects so far to the calling statement, which undoes them if it is restarted.
+func (r *statementRun) passEffects() {
+	r.s.frame.Effects.Merge(&r.effects)
+	r.effects = sessionenv.Effects{}
 }
 
 // bufferForRoutine runs the statement to its end and returns its rows. If maxRows is positive, a query ends after that many rows.

@@ -10,12 +10,12 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A loop over a query reads ahead as PostgreSQL's does, so it sees the same versions of the rows that its body changes. A loop
-// with SKIP LOCKED does not read ahead, because that would keep jobs from other workers.
+// A loop over a query reads ahead as PostgreSQL's does, so it sees the same versions of the rows that its body changes. Neither
+// reads ahead if the routine may commit. Nor does a loop with SKIP LOCKED, because that would keep jobs from other workers.
 const firstLoopRows, laterLoopRows = 10, 50
 
-// streamedRows is the result of a routine's cursor or loop whose rows are locked as they are fetched. Its statement stays
-// open, but runs no more routines.
+// streamedRows is the result of a routine's cursor or loop whose statement stays open, because it locks rows or calls volatile
+// functions as the rows are fetched.
 type streamedRows struct {
 	run *statementRun
 	// pinned means that the routine keeps reading after it has ended the transaction.
@@ -34,7 +34,7 @@ func borrowsVariables(p *plan.Plan) bool {
 func (s *Session) streamRows(r *statementRun, loop bool) *streamedRows {
 	r.returnedRow = true // a restart would read the routine's variables again
 	rows := &streamedRows{run: r, pinned: loop}
-	if loop && !r.plan.RowLock().SkipsLocked() && !r.plan.LocksRows {
+	if loop && !r.nonAtomic && !r.plan.RowLock().SkipsLocked() && !r.plan.LocksRows {
 		rows.batchRows = firstLoopRows
 	}
 	s.streams = append(s.streams, rows)
@@ -43,6 +43,7 @@ func (s *Session) streamRows(r *statementRun, loop bool) *streamedRows {
 
 // Next implements routine.Rows.
 func (r *streamedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
+	defer r.run.passEffects()
 	if r.ahead != nil {
 		if row, ok, err := r.ahead.Next(ctx); ok || err != nil {
 			return row, ok, err
@@ -61,7 +62,7 @@ func (r *streamedRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.ahead.Next(ctx)
 }
 
-// readAhead locks and buffers up to n more rows.
+// readAhead buffers up to n more rows.
 func (r *streamedRows) readAhead(ctx context.Context, n int64) (err error) {
 	earlier := r.ahead
 	r.ahead = stmt.NewRowBuffer(ctx, r.run.s.settings.Derived.Execution)

@@ -40,24 +40,25 @@ type statementRun struct {
 	plan    *plan.Plan // nil for a statement that the session executes itself
 	// execution is the most recent execution of a plan. It supplies the partition and round counts for statement
 	// statistics.
-	execution   *execute.Execution
-	restarts    int
-	rejections  int // consecutive attempts that ended with a routing.RejectedChange
-	retries     retry.Loop
-	txnSerial   uint64               // identifies the transaction in which the statement started
-	delay       backoff.Exponential  // pause before each restart except the first
-	startedAt   time.Time            // start time of the first attempt
-	effects     sessionenv.Effects   // side effects of the current attempt
-	returnedRow bool                 // true once a row has been returned
-	rowCount    int64                // number of rows that next has returned
-	currentRow  []datum.Datum        // the row that next returned last; nil if not positioned on a row
-	joined      bool                 // the statement is part of a multi-statement transaction
-	ownsTxn     bool                 // the session's transaction belongs to this statement alone; see chooseTransaction
-	nonAtomic   bool                 // a routine that may end the transaction runs the statement directly
-	hasRowLimit bool                 // see stmt.Settings.HasRowLimit
-	streams     bool                 // the statement is the query of a routine's cursor or loop; see streamedRows
-	replayed    bool                 // this run is part of a transaction replay
-	checksum    txnblock.RowChecksum // covers the returned rows if joined is true
+	execution    *execute.Execution
+	restarts     int
+	rejections   int // consecutive attempts that ended with a routing.RejectedChange
+	retries      retry.Loop
+	txnSerial    uint64               // identifies the transaction in which the statement started
+	delay        backoff.Exponential  // pause before each restart except the first
+	startedAt    time.Time            // start time of the first attempt
+	effects      sessionenv.Effects   // side effects of the current attempt
+	returnedRow  bool                 // true once a row has been returned
+	rowCount     int64                // number of rows that next has returned
+	currentRow   []datum.Datum        // the row that next returned last; nil if not positioned on a row
+	joined       bool                 // the statement is part of a multi-statement transaction
+	ownsTxn      bool                 // the session's transaction belongs to this statement alone; see chooseTransaction
+	nonAtomic    bool                 // a routine that may end the transaction runs the statement directly
+	hasRowLimit  bool                 // see stmt.Settings.HasRowLimit
+	streams      bool                 // the statement is the query of a routine's cursor or loop; see streamedRows
+	callsOnFetch bool                 // see fetchCallInput
+	replayed     bool                 // this run is part of a transaction replay
+	checksum     txnblock.RowChecksum // covers the returned rows if joined is true
 
 	confinement calls.Confinement
 	openedAt    keyhistory.Mark // for the query of a cursor; see CursorKey
@@ -226,6 +227,9 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		if stage := p.FetchLockStage(); stage != nil {
 			settings.edit().Cursor = true
 			settings.edit().FetchLocks = stage
+		} else if input := r.fetchCallInput(p); input != nil {
+			settings.edit().Cursor = true
+			settings.edit().FetchInput = input
 		}
 	}
 	if r.st.Cursor {
@@ -253,10 +257,21 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if p.AltersDatabases {
 		return r.alterDatabases(ctx)
 	}
-	if joined && projectsAfterLimit(p) {
+	if r.callsOnFetch = settings.current.FetchInput != nil; r.callsOnFetch {
+		r.returnedRow = true // a restart would repeat the effects of the calls
+	} else if joined && projectsAfterLimit(p) {
 		r.result = &prefetchResult{Result: x}
 	}
 	return nil
+}
+
+// fetchCallInput returns plan.Plan.FetchCallInput if the statement would otherwise compute all its rows at once. The rows must be
+// fetched before the transaction commits.
+func (r *statementRun) fetchCallInput(p *plan.Plan) plan.Stage {
+	if r.ownsTxn || !r.streams && !(p.Routines.MayWrite() && r.s.tx.Explicit()) {
+		return nil
+	}
+	return p.FetchCallInput()
 }
 
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and
@@ -338,8 +353,8 @@ func (r *statementRun) replayAfterConflict(ctx context.Context, err error) error
 	return r.s.replay(ctx, &r.retries, err)
 }
 
-// locksOnFetch reports whether the statement locks each row when it is fetched.
-func (r *statementRun) locksOnFetch() bool { return r.execution != nil && r.execution.LocksOnFetch() }
+// worksOnFetch reports whether the statement locks each row, or calls its volatile functions, when the row is fetched.
+func (r *statementRun) worksOnFetch() bool { return r.execution != nil && r.execution.WorksOnFetch() }
 
 // expectRows promises that the next n rows will be fetched.
 func (r *statementRun) expectRows(n int64) {
@@ -377,6 +392,9 @@ func (r *statementRun) next(ctx context.Context) (row []datum.Datum, ok bool, er
 
 // pull computes the next row. If no row has been returned yet, it restarts the statement when necessary.
 func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
+	if r.callsOnFetch && r.s.frame.Outer == nil {
+		r.s.tx.Replay.Disable() // no replay step has the writes of a fetch
+	}
 	for {
 		ctx := ctx
 		if !r.returnedRow {

@@ -283,11 +283,11 @@ func (e *Execution) Tag(rows int64) string {
 	return e.st.Plan.Tag
 }
 
-// LocksOnFetch reports whether the query has found its rows, and locks each one in Next. Later writes of the transaction cannot
-// add rows to its result.
-func (e *Execution) LocksOnFetch() bool { return e.writer.Scanner.LocksOnFetch() }
+// WorksOnFetch reports whether the query has found its rows, and locks each one or calls its functions in Next. Later writes of
+// the transaction cannot add rows to its result.
+func (e *Execution) WorksOnFetch() bool { return e.writer.Scanner.WorksOnFetch() }
 
-// ExpectRows promises that the next n rows will be fetched. If LocksOnFetch is true, they are then locked together.
+// ExpectRows promises that the next n rows will be fetched. If they are locked on fetch, they are then locked together.
 func (e *Execution) ExpectRows(n int64) { e.writer.Scanner.ExpectRows(n) }
 
 // Gather materializes a row stream of this execution, spilling to disk beyond work_mem. The result must be closed

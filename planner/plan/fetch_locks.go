@@ -46,3 +46,35 @@ func (p *Plan) FetchLockStage() Stage {
 func canLockOnFetch(s *Scan) bool {
 	return s.Lock != nil && s.LockedBy == nil && s.Limit == nil && s.Goal == nil && !s.Access.byOneUniqueKey()
 }
+
+// FetchCallInput returns the stage whose rows a cursor stores when it is opened, so that the stages above it can call their
+// volatile functions as the rows are fetched. Those stages read nothing that the transaction could change in between. It returns
+// nil if the query has no such calls.
+func (p *Plan) FetchCallInput() (input Stage) {
+	q, ok := p.Root.(*Query)
+	if !ok || p.HasModifyingCTE() || p.LocksRows || p.RowLock() != nil {
+		return nil
+	}
+	readsSnapshot := func(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasStableRoutine(x) }
+	for stage := q.Stage; ; {
+		var exprs []expr.Expr
+		switch s := stage.(type) {
+		case *TrimColumns:
+			stage = s.Input
+		case *Project:
+			stage, exprs = s.Input, s.Exprs
+		case *Filter:
+			if stage, exprs = s.Input, []expr.Expr{s.Cond}; s.OneTime {
+				return input
+			}
+		default:
+			return input
+		}
+		if slices.ContainsFunc(exprs, readsSnapshot) {
+			return input
+		}
+		if slices.ContainsFunc(exprs, expr.HasVolatileSessionCall) {
+			input = stage
+		}
+	}
+}

@@ -45,7 +45,7 @@ func (set *Set) DetachHeld() {
 // But some plans start new reads after they have returned their first row, and those reads would see the write.
 func (set *Set) BufferBeforeWrite(ctx context.Context, writes *plan.Plan) error {
 	for _, p := range set.byName {
-		if p == set.Active || p.Done {
+		if set.isRunning(p) || p.Done {
 			continue
 		}
 		if err := p.Run.BufferBefore(ctx, writes); err != nil {

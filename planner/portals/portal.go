@@ -20,7 +20,7 @@ type Portal struct {
 	Statement   *prepared.Statement
 	Run         Run
 	Begun       bool
-	Starting    bool // the statement is being started, so its routines may be running
+	Running     bool // the statement is being started or fetched from, so its routines may be running
 	Done        bool
 	CommandTag  string // command tag, set when the portal is done
 

@@ -38,7 +38,7 @@ type Set struct {
 func (set *Set) Get(name string) *Portal { return set.byName[name] }
 
 // isRunning reports whether the current statement belongs to the portal, or to one of its routines.
-func (set *Set) isRunning(p *Portal) bool { return p == set.Active || p.Starting }
+func (set *Set) isRunning(p *Portal) bool { return p == set.Active || p.Running }
 
 // Create creates and registers an empty portal. It fails if the session has too many portals.
 func (set *Set) Create(name string) (*Portal, error) {

@@ -16,6 +16,7 @@ const (
 	hasSessionByRow     // see NeedsSessionByRow
 	hasFoldable         // a node that Fold may replace
 	hasRoutine          // see HasRoutine
+	hasStableRoutine    // see HasStableRoutine
 	hasOnDemandSubquery // see Subquery.OnDemand
 )
 
@@ -45,6 +46,8 @@ func traitsOf(e Expr) traits {
 	case *RoutineCall:
 		if t, callsOrBranches = hasRoutine, true; e.Volatility == Volatile {
 			t |= hasPerRow | hasSessionCall
+		} else if e.Volatility == Stable {
+			t |= hasStableRoutine
 		}
 	case *Domain:
 		for _, c := range e.Checks {
@@ -118,6 +121,9 @@ func HasOnDemandSubquery(e Expr) bool { return hasTraits(e, hasOnDemandSubquery)
 // HasRoutine reports whether an expression calls a user-defined function, in which case only the coordinator can
 // evaluate it.
 func HasRoutine(e Expr) bool { return hasTraits(e, hasRoutine) }
+
+// HasStableRoutine reports whether an expression calls a user-defined function that reads the snapshot of its statement.
+func HasStableRoutine(e Expr) bool { return hasTraits(e, hasStableRoutine) }
 
 // NeedsSession reports whether an expression calls a function that requires Env.Session, or looks up names in the
 // catalog.

@@ -81,7 +81,7 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 		return wr.Constraints.Finish(ctx)
 	}
 	// All rows are computed here, so that no routine runs and no CTE writes after the statement has started.
-	if _, query := wr.Plan.Root.(*plan.Query); wr.Rows != nil && (routines || query) && !wr.Scanner.LocksOnFetch() {
+	if _, query := wr.Plan.Root.(*plan.Query); wr.Rows != nil && (routines || query) && !wr.Scanner.WorksOnFetch() {
 		if err := wr.MaterializeRows(ctx); err != nil {
 			return err
 		}

@@ -39,6 +39,8 @@ type Runtime struct {
 	// SortedBySource, if not nil, is a stage whose source has sorted the rows, and must not be read ahead. The source sets it
 	// while it is opened.
 	SortedBySource *plan.Sort
+	// Stored, if not nil, is a stage whose rows are all computed when it is opened.
+	Stored plan.Stage
 	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
 	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 
@@ -74,6 +76,9 @@ func (r *Runtime) Open(s plan.Stage) (Rows, error) {
 	}
 	if r.Watch != nil {
 		rows = r.Watch(s, rows)
+	}
+	if s == r.Stored {
+		return r.Materialize(r.Context(), rows)
 	}
 	return rows, nil
 }

@@ -18,8 +18,8 @@ type fetchLocks struct {
 	expected int64 // see ExpectRows
 }
 
-// LocksOnFetch reports whether the statement has found its rows, and will lock each one when it is fetched.
-func (sc *Scanner) LocksOnFetch() bool { return sc.fetch.active }
+// WorksOnFetch reports whether the statement has found its rows, and will lock each one or call its functions when it is fetched.
+func (sc *Scanner) WorksOnFetch() bool { return sc.fetch.active || sc.Settings.FetchInput != nil }
 
 // ExpectRows promises that the next n rows will be fetched, so that they can be locked together.
 func (sc *Scanner) ExpectRows(n int64) { sc.fetch.expected = n }

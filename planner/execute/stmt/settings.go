@@ -78,6 +78,8 @@ type Settings struct {
 	// FetchLocks is the result of plan.Plan.FetchLockStage if the consumer may not fetch all rows, and otherwise nil. It
 	// requires Cursor.
 	FetchLocks plan.Stage
+	// FetchInput is like FetchLocks, for plan.Plan.FetchCallInput.
+	FetchInput plan.Stage
 	// HasRowLimit is true if the client has asked for only the first rows of a query. It may never fetch the others.
 	HasRowLimit bool
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.

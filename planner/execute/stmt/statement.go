@@ -106,7 +106,7 @@ func (s *Settings) InitEnv(env *expr.Env, rand func() uint64) {
 }
 
 func (st *Statement) initRuntime(sources operator.Sources) {
-	st.Run = operator.Runtime{Env: &st.Env, Sources: sources, Plan: st.Plan, Held: &st.Held, Values: st.Settings.Values, WorkMem: st.Settings.WorkMemBytes(), Disk: st.Settings.Disk, Rules: st.Settings.Rules}
+	st.Run = operator.Runtime{Env: &st.Env, Sources: sources, Plan: st.Plan, Held: &st.Held, Values: st.Settings.Values, WorkMem: st.Settings.WorkMemBytes(), Disk: st.Settings.Disk, Rules: st.Settings.Rules, Stored: st.Settings.FetchInput}
 	if len(st.Plan.Subqueries) > 0 {
 		st.Env.Subquery = st.Run.Subquery
 	}
