@@ -44,6 +44,7 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 // policyScope returns the row of t, under the names that it had when a condition was stored.
 func policyScope(t *catalog.Table, n *storedNames) *Scope {
 	row := RowScope(t)
+	row.relations[0].currentColumns = slices.Clone(row.relations[0].columns)
 	n.restoreNames(row.relations[0], t, ast.TableName{Name: n.tables[0].Name})
 	n.bindings.noteRow(t, row.relations[0])
 	return row

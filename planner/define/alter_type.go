@@ -471,6 +471,9 @@ func (a *tableAlterer) rebindExpr(encoded *[]byte, column int, condition bool) e
 	if x, err = expr.Rewrite(x, func(x expr.Expr) (expr.Expr, error) { return expr.WithoutSortKey(x), nil }); err != nil {
 		return err
 	}
+	if x, err = expr.WithWholeRowsOf(a.table.Name, x); err != nil {
+		return err
+	}
 	defer b.Names.RequireQualifiedOverloads()()
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.FormatWithNames(x, qualifiedNames{snap: b.Config.Catalog})+"\n)")
 	if err != nil {

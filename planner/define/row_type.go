@@ -61,10 +61,10 @@ func (a *tableAlterer) refreshWholeRows() error {
 	if sameRowType(a.base, a.table) {
 		return nil
 	}
-	_, old := wholeRow(a.base)
+	oldNames, old := wholeRow(a.base)
 	isWholeRow := func(x expr.Expr) bool {
 		row, ok := x.(*expr.RowExpr)
-		return ok && row.Typ == a.base.RowType() && slices.EqualFunc(row.Fields, old, func(x, y expr.Expr) bool {
+		return ok && (row.Typ == a.base.RowType() || slices.Equal(row.Row.Names, oldNames)) && slices.EqualFunc(row.Fields, old, func(x, y expr.Expr) bool {
 			c, ok := x.(*expr.Column)
 			return ok && c.Index == y.(*expr.Column).Index
 		})

@@ -71,8 +71,8 @@ func formatNumber(number string) string {
 	return sqlquote.Literal(number) + "::integer"
 }
 
-// exprText returns the SQL text of a pg_node_tree.
-func (s *Source) exprText(tree string, pretty bool) string {
+// exprText returns the SQL text of a pg_node_tree. t is the table that it belongs to, or nil.
+func (s *Source) exprText(t *catalog.Table, tree string, pretty bool) string {
 	digits, encoded := strings.CutPrefix(tree, "{")
 	if !encoded {
 		return tree
@@ -82,14 +82,17 @@ func (s *Source) exprText(tree string, pretty bool) string {
 		return tree
 	}
 	x, err := expr.Decode(b)
+	if err == nil && t != nil {
+		x, err = expr.WithWholeRowsOf(t.Name, x)
+	}
 	if err != nil {
 		return tree
 	}
 	return lexer.Reprint(expr.Definition(x, pretty, s))
 }
 
-func (s *Source) encodedExprText(encoded []byte, pretty bool) string {
-	return s.exprText(nodeTree(encoded, ""), pretty)
+func (s *Source) encodedExprText(t *catalog.Table, encoded []byte, pretty bool) string {
+	return s.exprText(t, nodeTree(encoded, ""), pretty)
 }
 
 // pgConstraint computes pg_constraint.

@@ -18,7 +18,7 @@ func (s *Source) domainRow(d *catalog.Definition, set func(map[string]datum.Datu
 	}
 	if def := d.Domain.Default; def != nil {
 		tree := nodeTree(def.Expr, def.Text)
-		values["typdefaultbin"], values["typdefault"] = text(tree), text(s.exprText(tree, false))
+		values["typdefaultbin"], values["typdefault"] = text(tree), text(s.exprText(nil, tree, false))
 	}
 	set(values)
 }
@@ -72,7 +72,7 @@ func infoDomains(r *rowEmitter) {
 		r.setQualifiedName("domain", r.SchemaName(d.Schema), d.Name)
 		r.setTypeColumns(d.Domain.UnderlyingType())
 		if def := d.Domain.Default; def != nil {
-			r.set("domain_default", text(r.exprText(nodeTree(def.Expr, def.Text), false)))
+			r.set("domain_default", text(r.exprText(nil, nodeTree(def.Expr, def.Text), false)))
 		}
 		r.set("dtd_identifier", text("1"))
 		if !r.emit() {

@@ -20,7 +20,7 @@ func (s *Source) exclusionDefinition(t *catalog.Table, x *catalog.Index, pretty 
 	}
 	d += withClause(x)
 	if x.Where != nil {
-		d += " WHERE (" + s.encodedExprText(x.Where.Expr, pretty) + ")"
+		d += " WHERE (" + s.encodedExprText(t, x.Where.Expr, pretty) + ")"
 	}
 	return d + deferrableClause(x.Deferrable, x.Deferred)
 }

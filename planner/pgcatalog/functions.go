@@ -259,7 +259,7 @@ func userByID(s *Source, a []datum.Datum) (datum.Datum, error) {
 
 // storedExpression implements pg_get_expr.
 func storedExpression(s *Source, a []datum.Datum) (datum.Datum, error) {
-	return text(s.exprText(a[0].Text(), pretty(a, 2))), nil
+	return text(s.exprText(s.TableByOID(object.OID(oidOf(a[1]))), a[0].Text(), pretty(a, 2))), nil
 }
 
 // pretty reports whether the optional Boolean argument at the given index is present and true.
@@ -271,7 +271,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	t := s.tableOfPart(oid)
 	if t == nil {
 		if _, c := s.domainCheck(oid); c != nil {
-			def := "CHECK (" + s.encodedExprText(c.Expr, pretty(a, 1)) + ")"
+			def := "CHECK (" + s.encodedExprText(nil, c.Expr, pretty(a, 1)) + ")"
 			if c.NotValid {
 				def += " NOT VALID"
 			}
@@ -287,7 +287,7 @@ func constraintDefinition(s *Source, a []datum.Datum) (datum.Datum, error) {
 	}
 	for i := range t.DeclaredChecks() {
 		if oid == partOID(t, firstCheck+subobjectNumber(i)) {
-			d := "CHECK (" + s.encodedExprText(t.Checks[i].Expr, pretty(a, 1)) + ")"
+			d := "CHECK (" + s.encodedExprText(t, t.Checks[i].Expr, pretty(a, 1)) + ")"
 			if t.Checks[i].NoInherit {
 				d += " NO INHERIT"
 			}

@@ -87,7 +87,7 @@ func pgIndex(r *rowEmitter) {
 				option |= 2
 			}
 			if k.Value != nil {
-				values = append(values, r.encodedExprText(k.Value.Expr, false))
+				values = append(values, r.encodedExprText(nil, k.Value.Expr, false))
 			}
 			keys = append(keys, integer(c.table.AttributeNumber(k.Column)))
 			collation := builtinTypeRow(k.Type.OID).get("typcollation")
@@ -121,7 +121,7 @@ func (s *Source) keyText(t *catalog.Table, method string, k *catalog.IndexKey, b
 	var key string
 	if k.Column >= 0 {
 		key = expr.QuoteIdent(t.Columns[k.Column].Name)
-	} else if key = s.encodedExprText(k.Value.Expr, pretty); !isCall(k.Value.Expr) {
+	} else if key = s.encodedExprText(t, k.Value.Expr, pretty); !isCall(k.Value.Expr) {
 		key = "(" + key + ")"
 	}
 	if bare {
@@ -203,7 +203,7 @@ func (s *Source) indexDefinition(c *classRow, full bool) string {
 	}
 	b.WriteString(withClause(x))
 	if x.Where != nil {
-		b.WriteString(" WHERE " + s.encodedExprText(x.Where.Expr, !full))
+		b.WriteString(" WHERE " + s.encodedExprText(c.table, x.Where.Expr, !full))
 	}
 	return b.String()
 }

@@ -115,7 +115,7 @@ func infoColumns(r *rowEmitter) {
 				if a.generated {
 					value = "generation_expression"
 				}
-				r.set(value, textOrNull(r.exprText(r.defaultOf(c.table, a.column), false)))
+				r.set(value, textOrNull(r.exprText(nil, r.defaultOf(c.table, a.column), false)))
 			}
 			r.setTypeColumns(a.typ)
 			r.setCollationName(a.collation)
@@ -231,7 +231,7 @@ func (r *rowEmitter) constraints() (list []infoConstraint) {
 		}
 		for i := range c.table.DeclaredChecks() {
 			check := &c.table.Checks[i]
-			clause := func() string { return "(" + r.encodedExprText(check.Expr, false) + ")" }
+			clause := func() string { return "(" + r.encodedExprText(c.table, check.Expr, false) + ")" }
 			list = append(list, infoConstraint{c, check.Name, "CHECK", expr.StoredColumns(check.Expr), clause, nil, nil})
 		}
 		for i := range c.table.Columns {
@@ -379,7 +379,7 @@ func infoCheckConstraints(r *rowEmitter) {
 				continue
 			}
 			r.setQualifiedName("constraint", r.SchemaName(d.Schema), c.Name)
-			r.set("check_clause", text("("+r.encodedExprText(c.Expr, false)+")"))
+			r.set("check_clause", text("("+r.encodedExprText(nil, c.Expr, false)+")"))
 			if !r.emit() {
 				return
 			}

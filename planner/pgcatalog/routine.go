@@ -147,7 +147,7 @@ func (s *Source) argumentDefault(a *catalog.RoutineArg) string {
 	if a.DefaultExpr == nil {
 		return lexer.Reprint(a.Default)
 	}
-	return s.exprText(nodeTree(a.DefaultExpr, a.Default), false)
+	return s.exprText(nil, nodeTree(a.DefaultExpr, a.Default), false)
 }
 
 // routineSettings returns the SET clauses of a routine as "name=value", with the names spelled as in pg_settings.

@@ -51,7 +51,7 @@ func pgPolicies(r *rowEmitter) {
 			r.set("roles", r.roleNames(p.Roles))
 			r.set("cmd", text(p.Command.String()))
 			for column, cond := range map[string]*catalog.StoredExpr{"qual": p.Using, "with_check": p.Check} {
-				r.setCondition(column, c.table, cond, func(x []byte) string { return r.encodedExprText(x, false) })
+				r.setCondition(column, c.table, cond, func(x []byte) string { return r.encodedExprText(c.table, x, false) })
 			}
 			if !r.emit() {
 				return

@@ -198,7 +198,7 @@ func pgPartitionedTable(r *rowEmitter) {
 		var values []string
 		for _, k := range d.Keys {
 			if k.Value != nil {
-				values = append(values, r.encodedExprText(k.Value.Expr, false))
+				values = append(values, r.encodedExprText(nil, k.Value.Expr, false))
 			}
 			collation := builtinTypeRow(k.Type.OID).get("typcollation")
 			if declared := columnCollation(c.table, &k); declared != 0 {
@@ -239,7 +239,7 @@ func partitionConstraint(s *Source, a []datum.Datum) (datum.Datum, error) {
 	if cond == nil || err != nil {
 		return datum.Null, err
 	}
-	return text(s.encodedExprText(expr.Append(nil, cond), false)), nil
+	return text(s.encodedExprText(nil, expr.Append(nil, cond), false)), nil
 }
 
 // partitionLineage returns a relation and those of which it is a partition, with the root last. It returns nil for a relation

@@ -2,6 +2,7 @@ package expr
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -41,6 +42,26 @@ func NewRow(names []string, fields []Expr, t datum.Type) (Expr, error) {
 		row.Types[i] = x.Type()
 	}
 	return &RowExpr{Fields: fields, Row: row, Typ: t, ext: d}, nil
+}
+
+// IsWholeRow reports whether x is the anonymous row that the name of a table stands for in an expression of that table. Its fields
+// are columns under their own names.
+func IsWholeRow(x Expr) bool {
+	row, ok := x.(*RowExpr)
+	return ok && !row.Typ.IsComposite() && len(row.Fields) > 0 && slices.EqualFunc(row.Fields, row.Row.Names, func(field Expr, name string) bool {
+		c, ok := field.(*Column)
+		return ok && c.Name == name
+	})
+}
+
+// WithWholeRowsOf prepares an expression of a table for printing. As ROW(...), a whole row would lose the names of its fields.
+func WithWholeRowsOf(table string, x Expr) (Expr, error) {
+	return Rewrite(x, func(x Expr) (Expr, error) {
+		if !IsWholeRow(x) {
+			return x, nil
+		}
+		return NewVerbatim(0, x.Type(), QuoteIdent(table)+".*", VerbatimColumn), nil
+	})
 }
 
 // NewField builds a selection of a field of a row. If row is a row constructor, it returns the field's expression
