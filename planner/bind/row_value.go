@@ -326,7 +326,7 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 			names, fields, collations = append(names, c.name), append(fields, b.columns.reference(c, ref)), append(collations, c.collation)
 		}
 	}
-	b.names.bindings().noteWholeRow(ref, r)
+	defer b.names.bindings().noteWholeRow(ref, r) // last, because ref is also noted for each column that it reads
 	b.collations.inputs = rowCollation(collations)
 	x, err := b.relationRow(r, names, fields, ref)
 	if err != nil {

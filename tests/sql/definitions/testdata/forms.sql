@@ -25,6 +25,8 @@ SELECT product(id) FILTER (WHERE id > 1), count(*), percentile_disc(0.5) WITHIN 
 
 SELECT '(1,2)'::spot AS literal, (s).x, to_jsonb(s) - 'z' AS whole, (SELECT s) IS NULL AS missing FROM spot s
 
+SELECT s, to_jsonb(s) - 'z' AS whole, s IS NULL AS missing, (j.*)::text LIKE '(1,%' AS first FROM job j LEFT JOIN spot s ON s.x = j.id
+
 SELECT p.key, p.called FROM wide p(ignored, key, called)
 
 SELECT j.two FROM (wide p JOIN job ON p.id = job.person) j(one, two)
