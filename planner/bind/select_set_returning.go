@@ -105,6 +105,14 @@ func (s *setReturningCalls) usedBy(x expr.Expr) bool {
 	return slices.ContainsFunc(s.levels, func(step *setReturningLevel) bool { return step.usedBy(x) })
 }
 
+// isVolatile reports whether a function may return other rows for the same input row.
+func (s *setReturningLevel) isVolatile() bool {
+	volatile := func(x expr.Expr) bool { return expr.VolatilityOf(x) == expr.Volatile }
+	return slices.ContainsFunc(s.rows, func(f *plan.Series) bool {
+		return f.Routine != nil && f.Routine.Volatility == expr.Volatile || slices.ContainsFunc(f.Args, volatile)
+	})
+}
+
 // each calls f for every argument of every function.
 func (s *setReturningCalls) each(f func(*expr.Expr) error) error {
 	for _, step := range s.levels {
@@ -121,12 +129,14 @@ func (s *setReturningCalls) each(f func(*expr.Expr) error) error {
 
 // placeSeries decides when the set-returning functions are evaluated. They are joined directly to the rows of FROM
 // if the query has no grouping or window functions, or if it groups by their results. Otherwise they are evaluated
-// after grouping and window functions.
+// after grouping and window functions. So are volatile ones, which must run once for each row that passes WHERE.
 func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 	series := sel.series
-	switch {
-	case series == nil:
+	if series == nil {
 		return nil
+	}
+	perRow := !sel.from.noFrom && slices.ContainsFunc(series.levels, (*setReturningLevel).isVolatile)
+	switch {
 	case len(series.levels) == 0:
 		sel.series = nil
 		return nil
@@ -137,8 +147,10 @@ func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 		series.afterGrouping, series.afterDistinct = true, true
 		return nil
 	case !slices.ContainsFunc(sel.groups, series.usedBy):
-		series.afterGrouping = grouped || len(sel.windows.calls) > 0
+		series.afterGrouping = grouped || len(sel.windows.calls) > 0 || perRow
 		return nil
+	case perRow:
+		return pgerror.NotSupported("a volatile set-returning function in GROUP BY").At(s.Position())
 	}
 	for _, step := range series.levels {
 		for n := range step.rows {
@@ -197,6 +209,7 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 // join adds a lateral join of the functions' output to the relation from, which is nil if the query has no FROM
 // clause. The number callback maps the columns in the functions' arguments to their final column numbers.
 func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number func(int) int) logical.Relation {
+	input, _ := from.(*logical.Subquery)
 	for _, step := range s.levels {
 		outer := &outerRefs{lateral: true}
 		list := make([]*plan.Series, len(step.rows))
@@ -213,6 +226,9 @@ func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number 
 				}
 			}
 			list[i] = &over
+		}
+		if s.afterGrouping && step.isVolatile() { // a parameter makes the join call the functions again for each row
+			_, _ = b.capture(outer, expr.NewColumn(input.Base, input.Query.Output[0].Expr.Type(), "")) // a column cannot fail
 		}
 		rows := &logical.ComputedRows{Base: step.base - seriesBase, Stage: &plan.RowsFrom{Series: list}, Outer: outer.Outer}
 		if len(list) == 1 {

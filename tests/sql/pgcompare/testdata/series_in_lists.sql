@@ -51,3 +51,14 @@ drop view of_series;
 SELECT DISTINCT ON (k) k, unnest(a) FROM (VALUES (1, 1, '{a,b}'::text[]), (1, 2, '{d,c}'), (2, 3, '{e}'), (3, 4, '{}')) v (k, n, a) ORDER BY k DESC, n DESC;
 SELECT DISTINCT ON (k) k, rank() OVER (ORDER BY n), generate_series(1, count(*)) FROM (VALUES (1, 1), (1, 2), (1, 2), (2, 3)) v (k, n) GROUP BY k, n ORDER BY 1, n DESC LIMIT 2;
 SELECT generate_subscripts('[2:4]={a,b,c}'::text[], 1, r) FROM (VALUES (true), (false), (NULL)) v (r);
+-- A volatile function or argument is evaluated again for each row.
+CREATE SEQUENCE sl_calls;
+CREATE FUNCTION sl_next() RETURNS SETOF bigint LANGUAGE sql AS $$SELECT nextval('sl_calls')$$;
+SELECT i, generate_series(1, nextval('sl_calls')) FROM generate_series(1, 3) i;
+SELECT i, unnest(ARRAY[nextval('sl_calls')]) FROM generate_series(1, 4) i WHERE i <> 2;
+SELECT i, sl_next(), generate_series(1, 2) FROM generate_series(1, 3) i;
+SELECT count(DISTINCT n) FROM (SELECT unnest(ARRAY[a + random()]) AS n FROM generate_series(1, 2) a, generate_series(1, 3) b) q;
+SELECT count(DISTINCT n) FROM (SELECT count(*), sl_next() AS n FROM generate_series(1, 6) i GROUP BY i % 3) q;
+SELECT sl_next();
+DROP FUNCTION sl_next;
+DROP SEQUENCE sl_calls;
