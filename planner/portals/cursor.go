@@ -38,8 +38,11 @@ func (set *Set) CloseCursor(st *ast.CloseCursor) (string, error) {
 		return "CLOSE CURSOR ALL", nil
 	}
 	p := set.Get(st.Name)
-	if p == nil || set.isRunning(p) {
+	if p == nil {
 		return "", errNoCursor(st.Name)
+	}
+	if set.isRunning(p) {
+		return "", pgerror.New(pgerror.InvalidCursorState, "cannot drop active portal \"%s\"", st.Name)
 	}
 	set.Frame.Effects.NoteCursors(sessionenv.CursorEffects{OldestUsed: p.serial})
 	set.Drop(p)

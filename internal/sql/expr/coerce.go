@@ -132,7 +132,7 @@ func makeCast(e Expr, to datum.Type, ctx CoercionContext, conv conversion) (Expr
 		Arg: e, Typ: to, Context: ctx, ext: d, conv: conv,
 		relabel: conv.method == byRelabel && (to.Mod < 0 || to == e.Type()),
 	}
-	if k, ok := e.(*Const); ok && ctx == Implicit && castVolatility(k.Typ, to) == Immutable {
+	if k, ok := e.(*Const); ok && ctx == Implicit && castVolatility(k.Typ, to) == Immutable && !losesName(k.Typ, to) {
 		if v, err := c.Eval(constEnv()); err == nil {
 			return &Const{Value: v, Typ: to}, nil
 		}

@@ -246,7 +246,7 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 			return e, nil
 		}
 		for _, c := range e.children() {
-			if _, ok := c.(*Const); !ok || f.KeepsNames && elementType(c.Type()).IsOIDAlias() && !elementType(e.Type()).IsOIDAlias() {
+			if _, ok := c.(*Const); !ok || f.KeepsNames && losesName(c.Type(), e.Type()) {
 				return foldLogic(f.Interrupt, e)
 			}
 		}
@@ -260,6 +260,11 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 		f.AllocatedBytes += v.MemoryBytes()
 		return &Const{Value: v, Typ: e.Type()}, nil
 	})
+}
+
+// losesName reports whether a value of type from stands for the name of an object, and one of type to does not.
+func losesName(from, to datum.Type) bool {
+	return elementType(from).IsOIDAlias() && !elementType(to).IsOIDAlias()
 }
 
 // foldLogic simplifies an AND or OR that has some constant arguments.

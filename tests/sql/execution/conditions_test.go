@@ -58,3 +58,13 @@ func testPartialIndexServesImpliedConditions(t *testing.T) {
 	s.wantRowsScanned("DELETE FROM job WHERE state = 'new'", 10)
 	s.want("SELECT count(*) FROM job", "997")
 }
+
+func TestCurrencySymbolFollowsLocale(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec("CREATE TABLE price (amount int PRIMARY KEY, shown text); INSERT INTO price VALUES (5)")
+		s.exec("SET lc_monetary = 'en_US.UTF-8'; SET extra_float_digits = -3")
+		s.want("UPDATE price SET shown = to_char(amount, 'FML9') RETURNING shown, 1 / 3::float8", "$5 0.333333333333")
+		s.want("SELECT to_number(shown, 'L9') FROM price WHERE to_char(amount, 'FML9') = shown", "5")
+	})
+}

@@ -252,3 +252,21 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 		confined.want("INSERT INTO zenith.note VALUES (3)", "42501")
 	})
 }
+
+func TestStatementCannotSetItsOwnTenant(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startTracker(t, 1)
+		for _, sql := range []string{
+			"SELECT set_config('ssmr.tenant', '7', true), id FROM task",
+			"WITH s AS (SELECT set_config('SSMR.tenant', '7', true)) SELECT id FROM s, comment",
+			"WITH s AS (SELECT set_config('ssmr.tenant', id::text, true) FROM tenant WHERE id = 7) SELECT id FROM s, task",
+			"DELETE FROM comment WHERE set_config('ssmr.tenant', '7', true) = '7'",
+		} {
+			s.want(sql, "0A000")
+		}
+		s.want("SELECT set_config('ssmr.tenant', '8', false), count(*) FROM country", "8 2")
+		s.exec("RESET ssmr.tenant")
+		s.want("SELECT set_config('ssmr.tenant', tenant_id::text, false) FROM task WHERE id = 71", "7")
+		s.want("SELECT count(*) FROM comment", "3")
+	})
+}

@@ -74,3 +74,4 @@ SELECT * FROM co_n ORDER BY n;
 ALTER TABLE co_t ALTER en TYPE text COLLATE "C";
 SELECT en FROM co_t ORDER BY en;
 DROP TABLE co_t, co_n, co_key;
+SELECT width_bucket('b' COLLATE "en-x-icu", ARRAY['a', 'C', 'Z']), width_bucket('b', ARRAY['C', 'Z', 'a'] COLLATE "C"), width_bucket(5, ARRAY[1, 7]);
