@@ -11,12 +11,14 @@ import (
 func TestHarmfulImitationsAreRejected(t *testing.T) {
 	c := connect(t, newBackend(t, memcluster.New(t, 1), Config{}), nil)
 	c.do(t, "CREATE TABLE t (a int); CREATE INDEX i ON t (a); CREATE ROLE r")
+	c.do(t, "CREATE DOMAIN email AS text; CREATE FUNCTION same(email, email) RETURNS bool RETURN lower($1) = lower($2)")
 	for _, tt := range []struct{ sql, harmful, harmless string }{
 		{"SET lc_numeric = ?", "'de_DE.UTF-8'", "'en_US.UTF-8'"},
 		{"SET lc_time = 'de_DE.UTF-8'; SELECT to_char(now(), ?)", "'TMMonth'", "'Month TMDD'"},
 		{"SET lc_time = ?; SELECT to_date('Mar', 'TMMon')", "'de_DE.UTF-8'", "'en_GB.UTF-8'"},
 		{"SET lc_monetary = 'de_DE.UTF-8'; SELECT to_char(1, ?)", "'L9'", "'9'"},
 		{"SET lc_monetary = ?; SELECT to_number('1', 'L9')", "'en_GB.UTF-8'", "'C'"},
+		{"CREATE OPERATOR ? (leftarg = email, rightarg = email, function = same)", "=", "==="},
 		{"SET default_table_access_method = ?", "tde_heap", "heap"},
 		{"SELECT age(xmin) FROM ?", "t", "pg_class"},
 		{"SELECT age(x) FROM (SELECT ? AS x FROM t) s", "xmin", "now()"},

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -28,6 +29,10 @@ func (b *binder) createOperator(s *ast.CreateOperator) (*plan.Plan, error) {
 	if err != nil {
 		return nil, b.Privileges.ErrorOr(err)
 	}
+	if hidesBuiltinOperator(o) {
+		return nil, b.Privileges.ErrorOr(pgerror.NotSupported("operator %s for a domain whose base type has that operator", o.Name).
+			WithHint("Choose another name for the operator."))
+	}
 	o.Dependencies = b.dependencyOIDs(slices.Concat(b.typeUses(o.Left.Declared()), b.typeUses(o.Right.Declared()), b.typeUses(o.Returns.Declared()), []objectUse{{oid: o.Function.OID}}))
 	d := &catalog.Definition{Class: catalog.OperatorClass, Schema: schema, Name: o.Signature(), Operator: o}
 	if b.Config.Catalog.Definition(d.FullName()) != nil {
@@ -40,6 +45,16 @@ func (b *binder) createOperator(s *ast.CreateOperator) (*plan.Plan, error) {
 		}
 	}
 	return b.storeDefinition(tag, d), nil
+}
+
+// hidesBuiltinOperator reports whether o differs from a built-in operator only by its domains. Operators are resolved by the base
+// types of their operands, so the built-in one would be called instead.
+func hidesBuiltinOperator(o *catalog.Operator) bool {
+	if o.Left.Domain == 0 && o.Right.Domain == 0 {
+		return false
+	}
+	types := slices.DeleteFunc([]datum.Type{o.Left.Type, o.Right.Type}, func(t datum.Type) bool { return t.OID == 0 })
+	return expr.ChooseOperator(o.Name, types, []expr.UserCandidate{{Args: types, Rank: 1}}, 0) == expr.BuiltinCandidate
 }
 
 // setOperatorFunction binds the operand types and the function of a new operator.
