@@ -20,6 +20,7 @@ const (
 		CREATE TABLE child (id int REFERENCES t, code int REFERENCES t (code));
 		CREATE TABLE plain (id int PRIMARY KEY, n int DEFAULT 0);
 		CREATE TABLE ranked (id int PRIMARY KEY, rank int UNIQUE DEFERRABLE);
+		CREATE FUNCTION next_n() RETURNS int LANGUAGE sql AS 'SELECT max(n) + 1 FROM t';
 		INSERT INTO tenant VALUES (1), (2); INSERT INTO ranked VALUES (1, 1), (2, 2)`
 	lockWaitRows = `DELETE FROM child; DELETE FROM t; DELETE FROM plain;
 		INSERT INTO t SELECT g, 10 * g, 0, 1 + g % 2 FROM generate_series(1, 6) g; INSERT INTO plain SELECT id FROM t`
@@ -201,7 +202,16 @@ var lockWaitScripts = []struct{ name, variants, steps string }{
 		B DO 'DECLARE list tid[] := ARRAY(SELECT ctid FROM t WHERE id <= 2); BEGIN DELETE FROM t WHERE ctid = ANY (list); END' waits
 		A COMMIT
 		B
-		B SELECT id FROM t WHERE id <= 2 -> 1`},
+		B SELECT @id FROM t WHERE id <= 2 -> 1`},
+	{"a function sees the rows of a write that has waited", `
+		FROM plain WHERE plain.id = t.id AND t.id <= 3
+		WHERE id <= 3 AND next_n() > 0`, `
+		A UPDATE t SET code = 0 WHERE id = 2
+		B UPDATE t SET n = next_n() $ waits
+		A COMMIT
+		B
+		B SELECT '<' || n || '>' FROM t WHERE id <= 3 ORDER BY n -> 1 2 3
+		B SELECT @id FROM t WHERE code = 0 -> 2`},
 }
 
 // TestRowLockWaits checks that the placement of a table does not change which statements wait for each other.
