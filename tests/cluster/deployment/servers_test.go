@@ -138,8 +138,8 @@ func TestServersStart(t *testing.T) {
 		}
 		check(t, run(dsn(first, superuser), "CREATE USER app PASSWORD 'secret'"))
 		last := cluster.Nodes[len(cluster.Nodes)-1]
-		check(t, run(dsn(last, "user=app password=secret"), "SELECT 1"))
-		if err := run(dsn(last, "user=app password=wrong"), "SELECT 1"); harness.SQLState(err) != "28P01" {
+		check(t, run(dsn(last, "dbname=postgres user=app password=secret"), "SELECT 1"))
+		if err := run(dsn(last, "dbname=postgres user=app password=wrong"), "SELECT 1"); harness.SQLState(err) != "28P01" {
 			t.Errorf("login with a wrong password: %v", err)
 		}
 		if code := last.Terminate(); code != 0 {

@@ -121,7 +121,8 @@ func TestSessions(t *testing.T) {
 	t.Parallel()
 	node := harness.Start(t, 1, "--limits-connections", "3", "--log-format", "json").Nodes[0]
 	first, second, third := connectSoon(t, node), connectSoon(t, node), connectSoon(t, node)
-	if conn, err := node.Connect(harness.StepContext(t)); harness.SQLState(err) != "53300" {
+	harness.MustExec(t, first, "CREATE USER app") // a superuser would get a reserved connection
+	if conn, err := node.ConnectDSN(harness.StepContext(t), node.DSN()+"&user=app"); harness.SQLState(err) != "53300" {
 		if err == nil {
 			_ = conn.Close(harness.StepContext(t))
 		}

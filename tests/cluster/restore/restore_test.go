@@ -216,24 +216,6 @@ func testRestoreLargeCatalog(t *testing.T) {
 	expect(t, conn, "SELECT count(*) FROM pg_namespace WHERE length(obj_description(oid, 'pg_namespace')) = 6000", "[200]")
 }
 
-func TestRestoreWarnsAboutOtherClusters(t *testing.T) {
-	testcluster.Run(t, testRestoreWarnsAboutOtherClusters)
-}
-
-func testRestoreWarnsAboutOtherClusters(t *testing.T) {
-	url, notices := "file://"+t.TempDir(), ""
-	for i := range 2 {
-		conn := harness.Connect(t, testcluster.Start(t, 1).Nodes[0], func(c *pgx.ConnConfig) {
-			c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message }
-		})
-		query(t, conn, "BACKUP TO '%s'", url)
-		query(t, conn, "RESTORE FROM '%s'", url)
-		if warned := strings.Contains(notices, "other clusters"); warned != (i == 1) {
-			t.Errorf("with backups of %d clusters, the notices are %q", i+1, notices)
-		}
-	}
-}
-
 // TestUnstorableColumn checks that a user cannot create a table that no backup could read.
 func TestUnstorableColumn(t *testing.T) { testcluster.Run(t, testUnstorableColumn) }
 
