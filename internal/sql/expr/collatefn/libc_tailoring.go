@@ -50,9 +50,9 @@ func (rules *libcRules) tailor() map[string]element {
 		rules.addLetter(elements, []rune("i"), 'i', "", "")
 	}
 	for _, symbol := range rules.firstSymbols {
-		e := element{position: symbolPosition(ownSymbolClass, symbol)}
+		e := element{position: symbolPosition(ownSymbolClass, symbol), primaryOnly: true}
 		if unicode.IsSpace(symbol) {
-			e.spelling, e.primaryOnly = " ", true
+			e.spelling = " "
 		}
 		elements[string(symbol)] = e
 	}

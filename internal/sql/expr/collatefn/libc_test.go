@@ -44,6 +44,11 @@ func generate(rnd *rand.Rand, small string) []string {
 			list = append(list, string(a)+string(b))
 		}
 	}
+	for _, first := range " -.'’" { // a locale's own symbols shift the accents of the digits and signs after them
+		for _, rest := range []string{"1", "1-", "-1", "$", "$?", "'$", "1-a", "12"} {
+			list = append(list, string(first)+rest)
+		}
+	}
 	for range 1000 {
 		var few []rune
 		for range 2 {
