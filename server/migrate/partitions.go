@@ -212,24 +212,28 @@ func (m *Migration) checkReplacements(ctx context.Context, c schemaChange) error
 	return nil
 }
 
+// dueAttachmentsQuery returns the pairs of a parent in $1 and a child in $2 that can be attached, and are not yet.
+const dueAttachmentsQuery = `SELECT parent, child FROM unnest($1::text[], $2::text[]) pair (parent, child)
+JOIN pg_index p ON p.indexrelid = to_regclass(parent) JOIN pg_index c ON c.indexrelid = to_regclass(child)
+JOIN pg_inherits ON inhrelid = c.indrelid AND inhparent = p.indrelid
+WHERE c.indexrelid NOT IN (SELECT inhrelid FROM pg_inherits) ORDER BY 1, 2`
+
 // attachIndexes attaches the indexes of partitions as in the source, wherever the target has both indexes and their tables are
 // attached. A partition that is replaced later attaches its indexes along with itself.
 func (m *Migration) attachIndexes(ctx context.Context) error {
-	pairs, err := queryStructs[struct{ Parent, Child string }](ctx, m.source, `
-		SELECT format('%s.%I', p.relnamespace::regnamespace, p.relname), format('%s.%I', c.relnamespace::regnamespace, c.relname)
-		FROM pg_inherits JOIN pg_class p ON p.oid = inhparent JOIN pg_class c ON c.oid = inhrelid WHERE p.relkind = 'I' ORDER BY 1, 2`)
+	var parents, children []string
+	err := m.source.QueryRow(ctx, `SELECT array_agg(format('%s.%I', p.relnamespace::regnamespace, p.relname)),
+			array_agg(format('%s.%I', c.relnamespace::regnamespace, c.relname))
+		FROM pg_inherits JOIN pg_class p ON p.oid = inhparent JOIN pg_class c ON c.oid = inhrelid WHERE p.relkind = 'I'`).Scan(&parents, &children)
+	if err != nil {
+		return err
+	}
+	pairs, err := queryStructs[struct{ Parent, Child string }](ctx, m.target, dueAttachmentsQuery, parents, children)
 	if err != nil {
 		return err
 	}
 	for _, pair := range pairs {
-		isDue, err := queryValue[bool](ctx, m.target, `SELECT EXISTS (
-			SELECT FROM pg_index p, pg_index c, pg_inherits WHERE p.indexrelid = to_regclass($1) AND c.indexrelid = to_regclass($2)
-			AND inhrelid = c.indrelid AND inhparent = p.indrelid AND NOT EXISTS (SELECT FROM pg_inherits WHERE inhrelid = c.indexrelid))`,
-			pair.Parent, pair.Child)
-		if err == nil && isDue {
-			err = m.target.run(ctx, "ALTER INDEX "+pair.Parent+" ATTACH PARTITION "+pair.Child)
-		}
-		if err != nil {
+		if err := m.target.run(ctx, "ALTER INDEX "+pair.Parent+" ATTACH PARTITION "+pair.Child); err != nil {
 			return fmt.Errorf("could not attach index %s: %w", pair.Child, err)
 		}
 	}
