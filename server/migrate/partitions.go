@@ -292,17 +292,20 @@ func (m *Migration) replaceTables(ctx context.Context, c schemaChange) error {
 	if err := m.target.run(ctx, strings.Join(statements, "; ")); err != nil {
 		return err
 	}
+	restoreDefaults, err := m.target.suspendDefaultPrivileges(ctx)
+	if err != nil {
+		return err
+	}
 	for _, o := range c.replacements() {
 		if m.state.phase == copying && o.Phase != creating {
 			continue
 		}
-		err := m.target.run(ctx, o.SQL)
-		if err == nil && o.Name == o.table {
-			err = m.target.revokeDefaults(ctx, findTable(c.inSource, o.table))
-		}
-		if err != nil {
+		if err := m.target.run(ctx, o.SQL); err != nil {
 			return fmt.Errorf("could not create %s: %w", o.Name, err)
 		}
+	}
+	if err := m.target.run(ctx, restoreDefaults); err != nil {
+		return err
 	}
 	if err := m.target.run(ctx, "DELETE FROM ssmr_migration.objects WHERE phase NOT LIKE $1", string(after("%"))); err != nil {
 		return err
@@ -311,15 +314,4 @@ func (m *Migration) replaceTables(ctx context.Context, c schemaChange) error {
 		return err
 	}
 	return m.commit(ctx, m.state.position)
-}
-
-// revokeDefaults removes what a new table has received from the default privileges of the session's role. The grants of a dump
-// assume that there are none yet.
-func (d *database) revokeDefaults(ctx context.Context, t *table) error {
-	roles, err := queryList[string](ctx, d, `SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE quote_ident(pg_get_userbyid(grantee)) END
-		FROM pg_class, aclexplode(relacl) WHERE oid = to_regclass($1) AND grantee <> relowner`, t.Name)
-	if err != nil || len(roles) == 0 {
-		return err
-	}
-	return d.run(ctx, fmt.Sprintf("REVOKE ALL ON %s FROM %s", t.Name, strings.Join(roles, ", ")))
 }

@@ -139,7 +139,11 @@ func (m *Migration) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.storeObjects(ctx, slices.Concat(objects, admissions)); err != nil {
+	defaults := object{Name: "DEFAULT ACL of the target", Phase: after(building)}
+	if defaults.SQL, err = m.target.suspendDefaultPrivileges(ctx); err != nil {
+		return err
+	}
+	if err := m.storeObjects(ctx, slices.Concat(objects, admissions, []object{defaults})); err != nil {
 		return err
 	}
 	if err := m.target.run(ctx, "INSERT INTO ssmr_migration.state (version, source, slot, skip, phase) VALUES ($1, $2, $3, $4, '')",

@@ -27,6 +27,44 @@ func testCollation(t *testing.T, p pair) {
 	p.target.expect("postgres", ordered, p.source.run(ordered))
 }
 
+const privilegedSchema = partitionedSchema + smallSchema + `; CREATE SCHEMA inside; CREATE VIEW inside.items AS TABLE item;
+	CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM item; CREATE DOMAIN amount AS int; GRANT SELECT ON item TO ann;
+	CREATE FUNCTION open() RETURNS int LANGUAGE sql RETURN 1; CREATE PROCEDURE secret() LANGUAGE sql AS ''; REVOKE ALL ON ROUTINE secret FROM PUBLIC;
+	RESET ROLE; ALTER DEFAULT PRIVILEGES GRANT UPDATE ON SEQUENCES TO ann; ALTER DEFAULT PRIVILEGES REVOKE DELETE ON TABLES FROM postgres`
+
+// objectPrivileges lists the privileges on the objects of privilegedSchema.
+const objectPrivileges = `SELECT format('%s %s %s %s', name, grantee::regrole, privilege_type, is_grantable) COLLATE "C" FROM (
+	SELECT relnamespace, relname, coalesce(relacl, acldefault(CASE relkind WHEN 'S' THEN 's' ELSE 'r' END::"char", relowner)) FROM pg_class
+		WHERE relkind NOT IN ('i', 'I')
+	UNION ALL SELECT pronamespace, proname, coalesce(proacl, acldefault('f', proowner)) FROM pg_proc
+	UNION ALL SELECT typnamespace, typname, coalesce(typacl, acldefault('T', typowner)) FROM pg_type WHERE typtype IN ('d', 'e')
+	UNION ALL SELECT oid, nspname, coalesce(nspacl, acldefault('n', nspowner)) FROM pg_namespace
+) objects (space, name, acl), aclexplode(acl) WHERE space::regnamespace::text IN ('public', 'inside') ORDER BY 1`
+
+// testDefaultPrivileges checks that the default privileges of neither database change those of a migrated object.
+func testDefaultPrivileges(t *testing.T, p pair) {
+	const alter = "ALTER DEFAULT PRIVILEGES "
+	for _, change := range []string{"GRANT ALL ON TABLES TO PUBLIC", "GRANT USAGE ON SEQUENCES TO pg_monitor WITH GRANT OPTION",
+		"GRANT ALL ON SCHEMAS TO PUBLIC", "REVOKE ALL ON FUNCTIONS FROM PUBLIC", "REVOKE ALL ON TYPES FROM PUBLIC",
+		"IN SCHEMA public GRANT EXECUTE ON FUNCTIONS TO pg_monitor"} {
+		p.target.run(alter + change)
+	}
+	p.follow()
+	p.source.as("app", "BEGIN;"+newPartition+"CREATE SEQUENCE future_number OWNED BY future.n; INSERT INTO event VALUES (21); COMMIT")
+	p.target.await("SELECT count(*) FROM future", "1")
+	p.Run(0, "cutover", "--yes", "--fail-back", "--trust-owners")
+	p.target.expect("postgres", objectPrivileges, p.source.run(objectPrivileges))
+
+	// The default privileges of both databases apply to later objects.
+	const later = "CREATE SEQUENCE inside.later; CREATE FUNCTION later() RETURNS int LANGUAGE sql RETURN 1;"
+	p.target.expect("postgres", later+`SELECT has_sequence_privilege('ann', 'inside.later', 'UPDATE'),
+		has_sequence_privilege('pg_monitor', 'inside.later', 'USAGE WITH GRANT OPTION'),
+		has_function_privilege('ann', 'later()', 'EXECUTE'), has_function_privilege('pg_monitor', 'later()', 'EXECUTE')`, "t|t|f|t")
+	// The same statements give other privileges in PostgreSQL, which the way back must notice.
+	p.source.run("SET default_transaction_read_only = off;" + later)
+	contains(t, p.Run(1, "failback", "--yes", "--accept", "DEFAULT ACL *"), "error: ACL inside.SEQUENCE later", "error: ACL public.FUNCTION later()", "in 2 objects")
+}
+
 const laterSchema = smallSchema + `; CREATE TABLE note (id int PRIMARY KEY, item int, kind varchar(9) CHECK (kind IN ('a', 'b')));
 	CREATE INDEX by_item ON note (item); CREATE VIEW small AS SELECT * FROM item WHERE n IN (1, 2); GRANT SELECT ON note TO readers;
 	CREATE FUNCTION half(int) RETURNS int LANGUAGE sql RETURN $1 / 2; CREATE MATERIALIZED VIEW old AS SELECT 1 n;

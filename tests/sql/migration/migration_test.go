@@ -176,6 +176,7 @@ func TestMigrate(t *testing.T) {
 		{"identity_advice", "", testIdentityAdvice},
 		{"encoding", "", testEncoding},
 		{"collations", "", testCollation},
+		{"default_privileges", privilegedSchema, testDefaultPrivileges},
 		{"skip", smallSchema, testSkip},
 		{"features", schema, testFeatures},
 		{"changes_one_by_one", schema, testChangesOneByOne},
