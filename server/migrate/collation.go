@@ -83,6 +83,28 @@ func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
 	return []finding{f}, nil
 }
 
+// caseRulesQuery describes how the database's letters differ from those of Unicode, or returns "". ICU ignores LC_CTYPE, and the
+// built-in provider of PostgreSQL 17 has a locale of its own.
+const caseRulesQuery = `SELECT CASE
+	WHEN CASE d ->> 'datlocprovider' WHEN 'i' THEN '' WHEN 'b' THEN d ->> 'datlocale' ELSE d ->> 'datctype' END IN ('C', 'POSIX')
+		THEN 'only ASCII characters are letters'
+	WHEN upper('i') <> 'I' THEN 'the letter i has the case rules of Turkish'
+	ELSE '' END
+FROM (SELECT to_jsonb(p) FROM pg_database p WHERE datname = current_database()) db (d)`
+
+// checkCaseRules reports a source whose letters are not those of Unicode, which every database of ssmr follows.
+func (m *Migration) checkCaseRules(ctx context.Context) ([]finding, error) {
+	difference, err := queryValue[string](ctx, m.source, caseRulesQuery)
+	if difference == "" || err != nil {
+		return nil, err
+	}
+	const subject = "LC_CTYPE of the database"
+	return []finding{{Subject: subject,
+		Problem: difference + " in the source, but ssmr follows Unicode, so upper, lower, initcap, ILIKE and regular expressions would give other results",
+		Advice: "In the source, add COLLATE \"C\" to the columns and expressions that need the rules of ASCII. Then accept Unicode for the others with " +
+			skipFlag(subject) + "."}}, nil
+}
+
 // language reduces the names of a locale to one form.
 func language(locale string) string {
 	name, _, _ := strings.Cut(locale, ".")

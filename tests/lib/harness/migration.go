@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// LogicalPostgres is a PostgreSQL server with wal_level = logical that a test can crash. Its superuser is postgres.
+// LogicalPostgres is a PostgreSQL server with wal_level = logical that a test can crash. Its superuser is postgres. Like
+// ssmr, it sorts text by bytes and has the letters of Unicode.
 type LogicalPostgres struct {
 	Address string
 	tools   *postgres
@@ -21,7 +22,7 @@ func StartLogicalPostgres(r Reporter) *LogicalPostgres {
 
 // StartLogicalPostgresFrom is like StartLogicalPostgres, for the programs in the directory bin. settings has lines for postgresql.conf.
 func StartLogicalPostgresFrom(r Reporter, bin, settings string) *LogicalPostgres {
-	p := &LogicalPostgres{Address: startPostgres(r, bin, 1, "wal_level = logical\n"+settings)}
+	p := &LogicalPostgres{Address: startPostgres(r, bin, 1, "wal_level = logical\n"+settings, "--lc-ctype=C.UTF-8")}
 	p.tools = &postgres{r: r, bin: bin, credential: unprivileged(r, r.TempDir())}
 	host, port, _ := net.SplitHostPort(p.Address)
 	p.data = strings.TrimSpace(p.tools.run("psql", "-h", host, "-p", port, "-U", "postgres", "-XAtc", "SHOW data_directory"))

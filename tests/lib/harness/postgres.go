@@ -47,7 +47,7 @@ func StartPgvector(r Reporter) string {
 // StartDefaultPostgres is like StartPostgres, for one server with the settings that initdb chooses.
 func StartDefaultPostgres(r Reporter) string { return startPostgres(r, postgresBin(), 1, "") }
 
-func startPostgres(r Reporter, bin string, servers int, settings string) string {
+func startPostgres(r Reporter, bin string, servers int, settings string, initOptions ...string) string {
 	if bin == "" {
 		r.Fatal("no PostgreSQL server is installed (Debian: apt-get install postgresql postgresql-contrib)")
 	}
@@ -56,7 +56,7 @@ func startPostgres(r Reporter, bin string, servers int, settings string) string 
 	p := &postgres{r: r, bin: bin, credential: unprivileged(r, dir)}
 	_, primary, _ := net.SplitHostPort(ports[0])
 	data := filepath.Join(dir, "primary")
-	p.run("initdb", "-D", data, "-U", "postgres", "--auth=trust", "--no-sync", "-E", "UTF8", "--locale=C")
+	p.run("initdb", append([]string{"-D", data, "-U", "postgres", "--auth=trust", "--no-sync", "-E", "UTF8", "--locale=C"}, initOptions...)...)
 	var names []string
 	for i := 1; i < servers; i++ {
 		names = append(names, fmt.Sprintf("s%d", i))

@@ -8,23 +8,41 @@ import (
 	"testing"
 )
 
+// recreate replaces the database with an empty one that has the given options.
+func (d db) recreate(options string) {
+	db{d.t, d.address, "postgres"}.run(fmt.Sprintf("DROP DATABASE %[1]s WITH (FORCE); CREATE DATABASE %[1]s TEMPLATE template0 %[2]s", d.name, options))
+}
+
 func testCollation(t *testing.T, p pair) {
-	recreate := func(d db, options string) {
-		db{t, d.address, "postgres"}.run(fmt.Sprintf("DROP DATABASE %[1]s WITH (FORCE); CREATE DATABASE %[1]s TEMPLATE template0 %[2]s", d.name, options))
-	}
 	const icu = "LOCALE_PROVIDER icu ICU_LOCALE 'en-US'"
-	recreate(p.source, icu)
+	p.source.recreate(icu)
 	p.source.run("CREATE TABLE person (name text PRIMARY KEY); INSERT INTO person VALUES ('adams'), ('Baker'), ('Dean'), ('de Vries'), ('Émile'), ('Young')")
 	for options, name := range map[string]string{"": "C", "LOCALE 'en_US.UTF-8'": "en_US (libc)", "LOCALE_PROVIDER icu ICU_LOCALE 'sv'": "sv (icu)"} {
-		recreate(p.target, options)
+		p.target.recreate(options)
 		contains(t, p.Run(1, "run"), "error: COLLATION of the database: the target's is "+name+", but the source's is en-US (icu)", icu)
 		p.source.expectNoReplication()
 	}
 	contains(t, p.Run(0, "check", "--skip", "COLLATION of the database"), "skipping COLLATION of the database")
-	recreate(p.target, icu)
+	p.target.recreate(icu)
 	p.follow()
 	const ordered = "SELECT name FROM person WHERE name < 'n' ORDER BY name"
 	p.target.expect("postgres", ordered, p.source.run(ordered))
+}
+
+func testCaseRules(t *testing.T, p pair) {
+	const subject = "LC_CTYPE of the database"
+	p.source.recreate("LOCALE_PROVIDER icu ICU_LOCALE 'tr'")
+	contains(t, p.Run(1, "check"), "error: "+subject+": the letter i has the case rules of Turkish")
+	p.source.recreate("LOCALE 'C'")
+	p.source.run("CREATE TABLE person (id int PRIMARY KEY, name text); INSERT INTO person VALUES (1, 'Émile'), (2, 'émile')")
+	contains(t, p.Run(1, "run"), "error: "+subject+": only ASCII characters are letters", `COLLATE "C"`, "found 1 error")
+	p.source.expectNoReplication()
+
+	// The remedy keeps the results.
+	p.source.run(`ALTER TABLE person ALTER name TYPE text COLLATE "C"; CREATE UNIQUE INDEX ON person (lower(name))`)
+	p.follow("--skip", subject)
+	const query = "SELECT upper(name), lower(name), initcap(name), name ILIKE 'é%', name ~ '^[[:alpha:]]+$' FROM person ORDER BY id"
+	p.target.expect("postgres", query, p.source.run(query))
 }
 
 const privilegedSchema = partitionedSchema + smallSchema + `; CREATE SCHEMA inside; CREATE VIEW inside.items AS TABLE item;

@@ -176,6 +176,7 @@ func TestMigrate(t *testing.T) {
 		{"identity_advice", "", testIdentityAdvice},
 		{"encoding", "", testEncoding},
 		{"collations", "", testCollation},
+		{"case_rules", "", testCaseRules},
 		{"default_privileges", privilegedSchema, testDefaultPrivileges},
 		{"skip", smallSchema, testSkip},
 		{"features", schema, testFeatures},
@@ -261,7 +262,7 @@ func testCheck(t *testing.T, p pair) {
 
 func testEncoding(t *testing.T, p pair) {
 	db{t, p.source.address, "postgres"}.run("DROP DATABASE encoding; CREATE DATABASE encoding ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0")
-	contains(t, p.Run(0, "check"), "warning: the source: its encoding is LATIN1", "omit --fail-back")
+	contains(t, p.Run(0, "check", "--skip", "LC_CTYPE of the database"), "warning: the source: its encoding is LATIN1", "omit --fail-back")
 }
 
 func testSkip(t *testing.T, p pair) {
