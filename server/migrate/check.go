@@ -202,6 +202,9 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN LATERAL (
 	(NOT pg_has_role(relowner, 'USAGE') OR row_security_active(c.oid),
 		format('role %I does not own it, or is subject to its row security', current_user),
 		format('Connect as a superuser, or as a member of %s with BYPASSRLS.', relowner::regrole), false),
+	(pg_has_role(relowner, 'USAGE') AND NOT has_table_privilege(c.oid, 'TRIGGER'),
+		format('role %I cannot create the trigger with which the cutover closes it', current_user),
+		format('Run "GRANT TRIGGER ON %s TO %s".', c.oid::regclass, relowner::regrole), false),
 	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R')),
 		'it has an ALWAYS or REPLICA trigger, whose effects would be applied twice',
 		format('Run "ALTER TABLE %s ENABLE TRIGGER ..." or "DISABLE TRIGGER ..." for the time of the migration.', c.oid::regclass), false)

@@ -50,10 +50,12 @@ func (m *Migration) dumpSchema(ctx context.Context) ([]object, error) {
 	return m.withoutSkipped(ctx, objects)
 }
 
-// dump returns the objects of the database, which has the given connection string. It omits ssmr's options of placement.
+// dump returns the objects of the database, which has the given connection string. It omits ssmr's options of placement,
+// and the triggers of a closed database.
 func (d *database) dump(ctx context.Context, connString string) ([]object, error) {
 	args := []string{"--verbose", "--no-password", "--encoding=UTF8", "--no-tablespaces", "--no-blobs", "--no-publications", "--no-subscriptions",
-		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--dbname=" + withoutPasswords(connString)}
+		"--section=pre-data", "--section=post-data", "--exclude-schema=" + ownName, "--exclude-schema=" + closedName,
+		"--dbname=" + withoutPasswords(connString)}
 	options := "-c standard_conforming_strings=on -c role=none -c TimeZone=UTC -c quote_all_identifiers=off"
 	if !d.isSource {
 		options += " -c bytea_output=hex -c ssmr.show_placement=off"
@@ -69,7 +71,9 @@ func (d *database) dump(ctx context.Context, connString string) ([]object, error
 		}
 		return nil, dumpError{failf("pg_dump failed: %s", strings.TrimSpace(fmt.Sprintf("%v\n%s", err, dumpProgress.ReplaceAll(stderr.Bytes(), nil))))}
 	}
-	return parseDump(string(script)), nil
+	return slices.DeleteFunc(parseDump(string(script)), func(o object) bool {
+		return strings.HasPrefix(o.Name, "TRIGGER ") && strings.Contains(o.SQL, " EXECUTE FUNCTION "+closedName+".reject();")
+	}), nil
 }
 
 // dumpProgress matches the messages of --verbose, which is needed for the IDs of the entries. Errors have a second colon.

@@ -29,6 +29,11 @@ func (m *Migration) skip(name string) bool {
 	return matched
 }
 
+// skipTable is like skip, for a table and its ancestors.
+func (m *Migration) skipTable(t table) bool {
+	return m.skip(t.Label) || slices.ContainsFunc(t.ancestors, m.skip)
+}
+
 // withoutSkipped removes the objects that the user has asked to leave out, and their dependents.
 func (m *Migration) withoutSkipped(ctx context.Context, objects []object) ([]object, error) {
 	dependents := make(map[catalogID]bool)

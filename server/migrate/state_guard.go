@@ -111,6 +111,7 @@ var (
 	reopeningStatements = regexp.MustCompile(strings.ReplaceAll(`^(?: ?(?:`+
 		`ALTER DATABASE NAME (?:RESET default_transaction_read_only|SET default_transaction_read_only = on)|`+
 		`GRANT CONNECT ON DATABASE NAME TO NAME(?: WITH GRANT OPTION)?|`+
+		`DROP SCHEMA IF EXISTS `+closedName+` CASCADE|`+
 		`REVOKE CONNECT ON DATABASE NAME FROM NAME);)*$`, "NAME", identifierPattern))
 	refreshStatement = regexp.MustCompile(`^REFRESH MATERIALIZED VIEW ` + identifierPattern + `\.` + identifierPattern + `;`)
 )

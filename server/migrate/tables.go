@@ -78,7 +78,7 @@ func (m *Migration) loadTables(ctx context.Context, d *database) ([]*table, erro
 func (m *Migration) describeTables(ctx context.Context, d *database, tables []table) ([]*table, error) {
 	byOID, oids := make(map[uint32]*table), []uint32{}
 	for i, t := range tables {
-		if !t.Partitioned && !m.skip(t.Label) && !slices.ContainsFunc(t.ancestors, m.skip) {
+		if !t.Partitioned && !m.skipTable(t) {
 			byOID[t.OID], oids = &tables[i], append(oids, t.OID)
 		}
 	}

@@ -109,7 +109,7 @@ func (m *Migration) compareRows(ctx context.Context, from, to *database, pairs [
 		hint := "A client may have written to the target. Correct the rows there, and repeat the command."
 		if to == m.source {
 			hint = "A client may have written to the source, or a schema change in ssmr may have changed rows. " +
-				"Correct the rows in the source, and repeat the command. " + howToWrite
+				"Correct the rows in the source, and repeat the command. " + howToWrite + ` Also run "` + allowRepairs + `".`
 		}
 		return 0, failf("%s\nHINT: %s", strings.Join(differences, "\n"), hint)
 	}

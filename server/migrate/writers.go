@@ -11,7 +11,26 @@ import (
 )
 
 // A database is closed by revoking CONNECT, because many drivers override default_transaction_read_only. That setting
-// is turned on too, because superusers need no privilege. Neither affects a subscription.
+// is turned on too, because superusers need no privilege. A trigger on each table stops the superusers that override it.
+// None of these affects a subscription, whose session_replication_role is replica.
+
+// closedName names the triggers of a closed database, and the schema of their function.
+const closedName = ownName + "_closed"
+
+const (
+	// allowRepairs lets a session write rows despite the triggers.
+	allowRepairs = "SET ssmr_migration.repair = on"
+	dropTriggers = "DROP SCHEMA IF EXISTS " + closedName + " CASCADE;"
+)
+
+const rejectingFunction = `CREATE SCHEMA ` + closedName + `;
+CREATE FUNCTION ` + closedName + `.reject() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$ BEGIN
+	IF current_setting('ssmr_migration.repair', true) IS DISTINCT FROM 'on' THEN
+		RAISE read_only_sql_transaction USING MESSAGE = 'a migration has closed this database, so the write would be lost',
+			HINT = 'Connect to the other database of the migration. To repair rows in this one, first run "` + allowRepairs + `".';
+	END IF;
+	RETURN NULL;
+END $$;`
 
 const thisDatabase = "(SELECT oid FROM pg_database WHERE datname = current_database())"
 
@@ -55,7 +74,7 @@ func (d *database) closingStatements(ctx context.Context) (closing, reopening st
 		return "", "", err
 	}
 	closing = fmt.Sprintf("ALTER DATABASE %s SET default_transaction_read_only = on;%s", d.name, revoke)
-	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;%s", d.name, grant)
+	reopening = fmt.Sprintf("ALTER DATABASE %s RESET default_transaction_read_only;%s %s", d.name, grant, dropTriggers)
 	if !d.superuser {
 		closing += fmt.Sprintf(" GRANT CONNECT ON DATABASE %s TO CURRENT_USER;", d.name)
 		user, err := queryValue[string](ctx, d, "SELECT quote_ident(current_user)")
@@ -106,10 +125,35 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 		backoff.Sleep(ctx, 50*time.Millisecond)
 	}
 	prepared, err := queryList[string](ctx, d, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()")
-	if err == nil && len(prepared) > 0 {
+	switch {
+	case err != nil:
+		return err
+	case len(prepared) > 0:
 		return failf("%s has the prepared transaction %q\nHINT: Commit it or roll it back.", d.label, prepared[0])
+	case !strings.Contains(*reopening, dropTriggers): // an earlier release has closed the database
+		return nil
 	}
-	return err
+	return m.rejectWrites(ctx, d)
+}
+
+// rejectWrites creates the triggers of a closed database. That waits for the transactions that are writing, so it must follow
+// the end of the sessions. A statement fires the triggers of only the table that it names, so partitioned tables get one too.
+func (m *Migration) rejectWrites(ctx context.Context, d *database) error {
+	tables, err := d.listTables(ctx)
+	if err != nil {
+		return err
+	}
+	statements := []string{dropTriggers, rejectingFunction} // an interrupted command may have created them
+	for _, t := range tables {
+		if !m.skipTable(t) {
+			statements = append(statements, fmt.Sprintf(
+				"CREATE TRIGGER %[1]s BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %[2]s EXECUTE FUNCTION %[1]s.reject();", closedName, t.Name))
+		}
+	}
+	if err := d.write(ctx, strings.Join(statements, " ")); err != nil {
+		return fmt.Errorf("could not close the tables of %s: %w", d.label, err)
+	}
+	return nil
 }
 
 // sessions returns the process IDs of the database's other sessions, except those of the given roles.
@@ -162,15 +206,18 @@ func (d *database) reopen(ctx context.Context, statements string) error {
 	if err != nil {
 		return err
 	}
-	pids, err := d.sessions(ctx, providers)
-	if err != nil {
-		return err
+	// The first round frees the locks that dropping the triggers needs. The second ends the sessions that have begun since.
+	for _, sql := range []string{"", statements} {
+		pids, err := d.sessions(ctx, providers)
+		if err != nil {
+			return err
+		}
+		if err := d.write(ctx, sql); err != nil {
+			return err
+		}
+		// A role that is not a superuser cannot end every session, but the database is open nevertheless.
+		_ = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
 	}
-	if err := d.write(ctx, statements); err != nil {
-		return err
-	}
-	// A role that is not a superuser cannot end every session, but the database is open nevertheless.
-	_ = d.run(ctx, "SELECT pg_terminate_backend(pid) FROM unnest($1::int[]) pid", pids)
 	return nil
 }
 
@@ -181,5 +228,5 @@ func (d *database) unstoppableRoles(ctx context.Context) ([]string, error) {
 }
 
 func unstoppableProblem(roles []string) string {
-	return fmt.Sprintf("clients that log in as %s cannot be kept out; their transactions only become read-only by default", strings.Join(roles, " or "))
+	return fmt.Sprintf("clients that log in as %s cannot be kept out; their writes will fail, but they can still read outdated rows", strings.Join(roles, " or "))
 }

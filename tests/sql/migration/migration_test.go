@@ -92,6 +92,15 @@ func (d db) expectClosed() {
 	contains(d.t, out, "read-only transaction")
 }
 
+// expectRejected checks that a closed database rejects the writes of a superuser that overrides its default.
+func (d db) expectRejected(writes ...string) {
+	d.t.Helper()
+	for _, sql := range writes {
+		out, _ := d.try("postgres", "BEGIN READ WRITE; "+sql)
+		contains(d.t, out, "a migration has closed this database")
+	}
+}
+
 // expectNoReplication checks that a PostgreSQL database has no slot, publication or subscription.
 func (d db) expectNoReplication() {
 	d.t.Helper()
@@ -501,6 +510,7 @@ func testKilledCutover(t *testing.T, p pair) {
 		cutover.WaitLog("closed the source")
 		p.source.expectClosed()
 		if interrupt {
+			harness.MustExec(t, p.source.connect("postgres"), "BEGIN; TABLE item") // its lock must not keep the source closed
 			cutover.Terminate()
 			p.source.as("app", "DELETE FROM item WHERE false")
 		}
@@ -528,7 +538,9 @@ func testOrdinaryRole(t *testing.T, p pair) {
 	p.source.run("CREATE ROLE mover LOGIN")
 	p.Source = p.source.url("mover")
 	contains(t, p.Run(1, "check"), "role mover cannot stop the writers", "it rejects replication connections", "role mover does not own it", "pg_dump failed")
-	p.source.run("ALTER ROLE mover REPLICATION; GRANT pg_signal_backend, app TO mover")
+	p.source.run("ALTER ROLE mover REPLICATION; GRANT pg_signal_backend, app TO mover; REVOKE TRIGGER ON item FROM app")
+	contains(t, p.Run(1, "check"), "GRANT TRIGGER ON public.item TO app", "found 1 error")
+	p.source.run("GRANT TRIGGER ON item TO app")
 	run := p.follow()
 	contains(t, run.Log(100), "only a superuser can copy its password")
 	p.source.as("app", "INSERT INTO item (n) VALUES (3)")
@@ -566,6 +578,9 @@ func testOrdinaryRole(t *testing.T, p pair) {
 	harness.MustExec(t, gate, "ROLLBACK")
 	contains(t, p.Run(0, "cutover", "--yes", "--ignore-sessions-of", "postgres"), "1 table with 3 rows", "stopped since before this command")
 	harness.MustExec(t, monitor, "SELECT 1")
+	if _, err := monitor.Exec(harness.StepContext(t), "DELETE FROM item"); err == nil || !strings.Contains(err.Error(), "closed this database") {
+		t.Errorf("the write of an ignored session returned %v, want the error of a closed database", err)
+	}
 	p.source.expectClosed()
 	_, statements, _ := strings.Cut(p.Run(0, "finish"), "connect to it as mover and run: ")
 	p.source.as("mover", statements)
@@ -590,7 +605,9 @@ func testFailBack(t *testing.T, p pair) {
 		DELETE FROM alarm; INSERT INTO alarm VALUES (15, 15); UPDATE reading SET n = -n; UPDATE reading SET day = day + 100 WHERE day < 10 AND day > 1;
 		INSERT INTO job VALUES ('mail'); DELETE FROM job WHERE id = 1; UPDATE animal SET name = 'x' WHERE id = 1; DELETE FROM ONLY animal WHERE id = 2;
 		SELECT nextval('ticket'); REFRESH MATERIALIZED VIEW post_count`)
-	const write = "SET default_transaction_read_only = off; UPDATE scratch SET n = "
+	writes := []string{"UPDATE scratch SET n = 2", "INSERT INTO job VALUES ('mail')", "DELETE FROM reading_old", "TRUNCATE audit", "COPY tag FROM STDIN;\n\\."}
+	p.source.expectRejected(writes...)
+	const write = "SET default_transaction_read_only = off; SET ssmr_migration.repair = on; UPDATE scratch SET n = "
 	p.source.run(write + "2")
 	contains(t, p.Run(1, "failback", "--yes"), "the checksums of table public.scratch differ", "ssmr (the target) is open")
 	p.source.expectClosed()
@@ -598,6 +615,8 @@ func testFailBack(t *testing.T, p pair) {
 	contains(t, p.Run(0, "failback", "--yes"), "the fail-back is complete")
 	p.expectEqualRows()
 	p.target.expectClosed()
+	p.target.expectRejected(writes...)
+	p.source.expect("app", "SELECT count(*) FROM pg_trigger WHERE tgname LIKE 'ssmr%'", "0")
 	p.source.expect("app", "INSERT INTO post (author) VALUES (1) RETURNING id, nextval('ticket')", "42|101")
 	p.source.expectNoReplication()
 	p.target.expectNoReplication()
