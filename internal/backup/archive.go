@@ -73,6 +73,9 @@ type Archive struct {
 	ID       string
 	Bases    []Summary // sorted by Base.Consistent
 	Segments []Segment // sorted by From; not empty
+	// Reached is the time up to which segments have been written. It is later than End if the newest ones are missing. An archive
+	// of release 0.2.0 does not record it, so it is then equal to End.
+	Reached hlc.Timestamp
 }
 
 // Archives returns the archives that have segments, sorted by their start. backups is the result of List.
@@ -90,14 +93,29 @@ func (d *Destination) archives(ctx context.Context, idPrefix string, backups []S
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(dirs, func(id string, _ []string) bool { return !strings.HasPrefix(id, idPrefix) })
+	reached := make(map[string]hlc.Timestamp)
+	for id := range dirs {
+		if !strings.HasPrefix(id, idPrefix) {
+			continue
+		}
+		ends, err := d.recordedEnds(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		reached[id] = slices.Max(slices.AppendSeq([]hlc.Timestamp{0}, maps.Values(ends)))
+	}
+	// The segments must be listed after the ends, because a writer may be adding both. It may also have begun another day.
+	if dirs, err = d.archiveDirs(ctx); err != nil {
+		return nil, err
+	}
 	var list []*Archive
-	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+	for _, id := range slices.Sorted(maps.Keys(reached)) {
 		a := &Archive{ID: id, Bases: slices.DeleteFunc(slices.Clone(backups), func(b Summary) bool { return b.Base.Archive != id })}
 		slices.SortFunc(a.Bases, func(a, b Summary) int { return cmp.Compare(a.Base.Consistent, b.Base.Consistent) })
 		if a.Segments, err = d.segments(ctx, id, dirs[id]); err != nil {
 			return nil, err
 		} else if len(a.Segments) > 0 {
+			a.Reached = max(reached[id], a.End())
 			list = append(list, a)
 		}
 	}
@@ -229,13 +247,13 @@ func (a *Archive) Windows() (list []Interval) {
 	return list
 }
 
-// Gaps returns the intervals after the first base whose segments are missing. The loss of the newest segments leaves no trace.
+// Gaps returns the intervals after the first base whose segments are missing.
 func (a *Archive) Gaps() (list []Interval) {
 	if len(a.Bases) == 0 {
 		return nil
 	}
-	reached, lastBase := a.Bases[0].Base.After, a.Bases[len(a.Bases)-1].Base.After
-	for _, run := range append(a.runs(), Interval{lastBase, lastBase}) {
+	reached, end := a.Bases[0].Base.After, max(a.Reached, a.Bases[len(a.Bases)-1].Base.After)
+	for _, run := range append(a.runs(), Interval{end, end}) {
 		if run.From > reached {
 			list = append(list, Interval{reached, run.From})
 		}
@@ -298,6 +316,9 @@ func (d *Destination) pruneSegments(ctx context.Context, archives []*Archive, re
 		}
 		if keep == hlc.Max {
 			keep = limit
+		}
+		if a.End() < keep { // all segments will be gone
+			err = d.store.RemoveDir(ctx, endDir(a.ID))
 		}
 		today := archiveDir(a.ID, keep)
 		for _, dir := range dirs[a.ID] {

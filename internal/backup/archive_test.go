@@ -82,6 +82,28 @@ func TestWindowsAndGaps(t *testing.T) {
 	}
 }
 
+func TestLossOfNewestSegments(t *testing.T) {
+	d, dir := openDir(t)
+	writeBase(t, d, 0)
+	writeSegments(t, d, testArchive, 0, 3)
+	writeSegments(t, d, testArchive, 3, 7)
+	if ends := must(d.recordedEnds(t.Context(), testArchive)); len(ends) != 1 {
+		t.Errorf("the recorded ends are %v, want only the last", ends)
+	}
+	writeSegments(t, d, testArchive, 2, 3) // a holder that has lost its lease
+	want := func(gaps ...Interval) {
+		t.Helper()
+		if a := readArchives(t, d)[0]; a.Reached != minute(7) || !slices.Equal(a.Gaps(), gaps) {
+			t.Errorf("the archive has reached %v and has the gaps %v, want %v and %v", a.Reached, a.Gaps(), minute(7), gaps)
+		}
+	}
+	want()
+	check(t, d.removeSegment(t.Context(), &Segment{Archive: testArchive, Interval: minutes(6, 7)}))
+	want(minutes(6, 7))
+	check(t, os.RemoveAll(filepath.Join(dir, archiveDir(testArchive, minute(7)))))
+	want(minutes(4, 7))
+}
+
 func TestSegmentsAreReadInOrder(t *testing.T) {
 	d, _ := openDir(t)
 	var want [2][]byte
@@ -157,6 +179,9 @@ func TestPruneKeepsTheWindow(t *testing.T) {
 	prune(minute(20).Time().Add(30*time.Second), bases[1:], 13, 2, 2) // the base of minute 12 is not consistent yet at the start of the period
 	prune(minute(21).Time(), bases[2:], 9, 2, 2)
 	prune(minute(21).Time().Add(48*time.Hour), bases[3:], 3, 2, 0)
+	if dirs := must(d.store.Dirs(t.Context())); slices.Contains(dirs, endDir(baseless)) || !slices.Contains(dirs, endDir(testArchive)) {
+		t.Errorf("the directories are %v, want an end for each archive that has segments", dirs)
+	}
 }
 
 // TestPruneKeepsSegmentsOfUnreadableBase checks that the window is whole again after a manifest has become readable again.

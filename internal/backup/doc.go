@@ -48,6 +48,7 @@
 //
 //	changes-ARCHIVE-20260314/FROM_UNTIL.schema.zst  changes of the catalog, if any; written first
 //	changes-ARCHIVE-20260314/FROM_UNTIL.zst         changes of rows
+//	archive-ARCHIVE/UNTIL                           an empty file that names the end of the newest segment; written last
 //
 // The names say which times are covered, so a listing suffices to find the windows and the gaps.
 // A segment's files end with a checksum instead of having a manifest. A backup that names the

@@ -87,6 +87,7 @@ type SegmentWriter struct {
 	encoder *zstd.Encoder
 	segment Segment
 	files   [2]*FileWriter
+	ends    map[string]hlc.Timestamp // as returned by recordedEnds; nil before the first Commit
 }
 
 // NewSegmentWriter returns a writer for the archive with the given ID. The caller must call Abort at the end.
@@ -128,7 +129,7 @@ func (w *SegmentWriter) Write(ctx context.Context, p Part, data []byte) error {
 	return err
 }
 
-// Commit makes the segment durable.
+// Commit makes the segment durable, and records that the archive has reached its end.
 func (w *SegmentWriter) Commit(ctx context.Context) error {
 	defer w.Abort()
 	if err := w.Write(ctx, Rows, nil); err != nil {
@@ -151,7 +152,7 @@ func (w *SegmentWriter) Commit(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return w.recordEnd(ctx)
 }
 
 // Abort discards the current segment, unless it is committed.

@@ -168,7 +168,7 @@ func (r *restoreRun) chooseLatestState(ctx context.Context, dest *backup.Destina
 	if err != nil {
 		return err
 	}
-	if last == nil || last.End() < max(hlc.At(newest.Started), newest.Base.Consistent) {
+	if last == nil || last.Reached < max(hlc.At(newest.Started), newest.Base.Consistent) {
 		if err := r.checkNothingLater(list, newest.Started); err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func archiveOf(archives []*backup.Archive, base *backup.Summary) (*backup.Archiv
 // Two copies of the cluster have then run at the same time, and either may be the wanted one.
 func lastArchive(archives []*backup.Archive) (last *backup.Archive, _ error) {
 	for _, a := range archives {
-		if last == nil || a.End() > last.End() {
+		if last == nil || a.Reached > last.Reached {
 			last = a
 		}
 	}
@@ -220,8 +220,8 @@ func lastArchive(archives []*backup.Archive) (last *backup.Archive, _ error) {
 
 // selectEnd selects the last instant of an archive. It fails if that cannot be restored, because an earlier one lacks commits.
 func (r *restoreRun) selectEnd(ctx context.Context, dest *backup.Destination, a *backup.Archive) error {
-	end := a.End()
-	if a.Start() == 0 {
+	end := a.Reached
+	if a.Start() == 0 || a.End() < end {
 		reason := fmt.Sprintf("archive %s has no backup to start from", a.ID)
 		if gaps := a.Gaps(); len(gaps) > 0 {
 			reason = a.GapError(gaps[len(gaps)-1]).Error()

@@ -108,6 +108,11 @@ func testRestoreChoosesLatestState(t *testing.T) {
 	reveal = hide(t, segments[len(segments)-2])
 	expectError(t, conn, "RESTORE "+from+cluster, "XX001", "are missing")
 	reveal()
+	reveal = hide(t, segments[len(segments)-1])
+	for _, clause := range []string{cluster, " BACKUP '" + base + "' AS OF 'latest'"} {
+		expectError(t, conn, "RESTORE "+from+clause, "XX001", "are missing")
+	}
+	reveal()
 
 	// A later backup takes precedence over an archive that has ended.
 	source.Configure("--backup-archive=false")
