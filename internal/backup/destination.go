@@ -211,7 +211,11 @@ func (d *Destination) errNoManifest(ctx context.Context, id string) error {
 	if has(finishedName) && !has(manifestName) { // the backup may have finished just now
 		return damagedError(id, manifestName, "it is missing")
 	}
-	return fmt.Errorf("backup %s is %w: file %q is missing", id, ErrIncomplete, manifestName)
+	state := ErrIncomplete
+	if slices.ContainsFunc(files, func(f fs.FileInfo) bool { return f.Name() == markerName && f.Size() == 0 }) {
+		state = ErrMaybeComplete
+	}
+	return fmt.Errorf("backup %s is %w: file %q is missing", id, state, manifestName)
 }
 
 // remove deletes a backup. It undoes the last steps of Commit first, so that an interruption leaves an incomplete

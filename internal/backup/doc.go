@@ -5,14 +5,15 @@
 //
 // A [Destination] holds any number of backups, each under its own ID. IDs sort by start time.
 //
-//	20260314-020000.000-5f3a9c/started        an empty file, written first
+//	20260314-020000.000-5f3a9c/started        written first; it names the last file
 //	20260314-020000.000-5f3a9c/NAME.zst       one for each file of the backup
 //	20260314-020000.000-5f3a9c/manifest.json  written after the files
 //	20260314-020000.000-5f3a9c/finished       an empty file, written last
 //
 // A backup is complete if and only if it has a manifest. If it has only the file "finished", it has lost
-// its manifest and is damaged. A writer touches nothing outside its own ID, so a failed backup leaves the
-// others intact.
+// its manifest and is damaged. Release 0.2.0 writes an empty "started" and no "finished", so its backups
+// give [ErrMaybeComplete] in both cases. A writer touches nothing outside its own ID, so a failed backup
+// leaves the others intact.
 //
 // In S3, a file above 78 GiB continues in NAME.zst.piece2, NAME.zst.piece3 and so on.
 //

@@ -12,6 +12,8 @@ var (
 	ErrNotFound = errors.New("not found")
 	// ErrIncomplete means that a backup was never finished. It has failed or is still running.
 	ErrIncomplete = errors.New("incomplete")
+	// ErrMaybeComplete is an ErrIncomplete for a backup of release 0.2.0 or earlier, which may instead have lost its manifest.
+	ErrMaybeComplete = fmt.Errorf("%w or damaged", ErrIncomplete)
 	// ErrDamaged means that a file is missing, or differs from the file that was written.
 	ErrDamaged = errors.New("damaged")
 	// ErrKey means that the key of the URL, or the lack of one, does not fit a file.

@@ -46,7 +46,7 @@ func (d *Destination) Create(ctx context.Context, source Source, now func() time
 	started := now().UTC()
 	w := &Writer{dest: d, now: now, encoder: encoder, files: map[string]*FileWriter{},
 		manifest: Manifest{ID: newID(started), Source: source, Started: started}}
-	if err := w.put(ctx, markerName, nil); err != nil {
+	if err := w.put(ctx, markerName, []byte(finishedName+"\n")); err != nil {
 		if d.url.IsLocal() {
 			_ = d.store.RemoveDir(ctx, w.ID())
 		}

@@ -172,6 +172,7 @@ func (r *restoreRun) chooseLatestState(ctx context.Context, dest *backup.Destina
 		if err := r.checkNothingLater(list, newest.Started); err != nil {
 			return err
 		}
+		r.announce(hlc.At(newest.Started))
 		r.reader, err = dest.Backup(ctx, newest.ID)
 		return err
 	}
@@ -231,8 +232,13 @@ func (r *restoreRun) selectEnd(ctx context.Context, dest *backup.Destination, a 
 	if err := r.selectPoint(ctx, dest, a.Bases, end); err != nil {
 		return err
 	}
-	r.session.Settings.Notice(plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "restoring the state as of " + backup.FormatTime(end)})
+	r.announce(end)
 	return nil
+}
+
+// announce tells the client which state is the latest, because the loss of a later one may have left no trace.
+func (r *restoreRun) announce(at hlc.Timestamp) {
+	r.session.Settings.Notice(plan.Notice{Code: pgerror.SuccessfulCompletion, Message: "restoring the state as of " + backup.FormatTime(at)})
 }
 
 // checkNothingLater fails if an unreadable backup may have a later state than the chosen one. An unfinished backup has none.
@@ -240,7 +246,7 @@ func (r *restoreRun) checkNothingLater(list []backup.Summary, chosen time.Time) 
 	for _, b := range slices.Backward(list) {
 		switch {
 		case b.Err == nil || b.Started.Before(chosen.Truncate(time.Millisecond)): // the precision of an ID
-		case errors.Is(b.Err, backup.ErrIncomplete):
+		case errors.Is(b.Err, backup.ErrIncomplete) && !errors.Is(b.Err, backup.ErrMaybeComplete):
 			r.session.Settings.Notice(plan.Notice{Code: pgerror.Warning, Message: fmt.Sprintf("ignoring the newer backup %s, which is incomplete", b.ID)})
 		default:
 			return storageError(b.Err).WithDetail("That backup is newer than all others that could be restored.").WithHint("%s", acceptLossHint)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/tests/lib/harness"
@@ -149,6 +150,26 @@ func testRestoreDoesNotSkipLostManifest(t *testing.T) {
 	expectRestored(t, n, from+" BACKUP '"+ids[1]+"'", 2)
 	hide(t, dir, ids[2], "finished") // as if its node had been killed
 	expectRestored(t, n, from, 2)
+
+	var notices string
+	config := shop.Config()
+	config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { notices += n.Message + "\n" }
+	listener, err := pgx.ConnectConfig(t.Context(), config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close(t.Context())
+	query(t, listener, "RESTORE DATABASE shop AS announced %s", from)
+	if want := "as of " + manifestOf(t, "file://"+dir, ids[1]).Started.Format(time.DateTime); !strings.Contains(notices, want) {
+		t.Errorf("the notices are %q, want one with %q", notices, want)
+	}
+
+	// In release 0.2.0, an interrupted backup looks like one that has lost its manifest.
+	if err := os.Truncate(filepath.Join(dir, ids[2], "started"), 0); err != nil {
+		t.Fatal(err)
+	}
+	expectError(t, shop, "RESTORE DATABASE shop AS copy "+from, "XX001", ids[2], "incomplete or damaged")
+	expectRestored(t, n, from+" BACKUP '"+ids[1]+"'", 2)
 }
 
 func TestRestoreDoesNotGuess(t *testing.T) { testcluster.Run(t, testRestoreDoesNotGuess) }
