@@ -55,7 +55,7 @@ const splitMark, moveMark, heldEntry = 0, 1, 2
 type stepOrderer struct {
 	orderer *orderer
 	// values has the unique values that entries take and release, by step, constraint and value. For an exclusion constraint,
-	// the sorter's value is the entry's rowChange.listed and valueUse.keys.
+	// the rangeKey follows, and the sorter's value is the entry's rowChange.listed and valueUse.keys.
 	values *extsort.Sorter
 	held   *extsort.Sorter // the entries that are in values, each after its marks
 }
@@ -129,6 +129,11 @@ func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowC
 	}
 	for _, u := range uses {
 		key := appendSized(appendUint32(at.appendStep(nil), u.constraint), u.value)
+		if i := rangeKey(r.exclusions[u.constraint]); i >= 0 && u.keys != nil {
+			if key, err = datum.AppendKey(key, u.keys[i], u.keys[i].TypeOfRange()); err != nil {
+				return err
+			}
+		}
 		// The takers of a value precede its releasers.
 		key = append(appendUint64(append(key, boolByte(u.releases)), at.seq), boolByte(u.value == unknownValue))
 		var keys []byte
@@ -149,7 +154,17 @@ func boolByte(b bool) byte {
 	return 0
 }
 
-// valueSuffix is the size of the part of a key of stepOrderer.values that follows the value.
+// rangeKey returns the position of a range or multirange that must overlap or touch for two rows to collide, or -1. e may be nil.
+func rangeKey(e *globalindex.Exclusion) int {
+	if e == nil {
+		return -1
+	}
+	return slices.IndexFunc(e.Def.Keys, func(k catalog.IndexKey) bool {
+		return k.Type.Kind() == datum.KindRange && (k.Excludes == "&&" || k.Excludes == "-|-")
+	})
+}
+
+// valueSuffix is the size of the end of a key of stepOrderer.values: whether the value is released, a Seq, and whether it is unknown.
 const valueSuffix = 1 + 8 + 1
 
 // finish is called after the last add with a timestamp.
@@ -196,47 +211,93 @@ func (s *stepOrderer) place(ctx context.Context, r *relation, at listPlace, mark
 	return s.emit(ctx, at, marks.moved.turn, c)
 }
 
-// maxTakers bounds the changes of a step that are compared with each releaser of an exclusion constraint's guard.
-const maxTakers = 256
+// maxHolders bounds each list of a valueHolders.
+const maxHolders = 256
 
-// taker is a change that takes a value.
-type taker struct {
+// holder is a change that takes or releases a value.
+type holder struct {
 	seq  uint64
 	keys []datum.Datum
+}
+
+// valueHolders has the changes with one value that can collide with those that follow in stepOrderer.values. Ranges arrive in
+// the order of their lower bounds, so the lists stay short however many rows share the guard of an exclusion constraint.
+type valueHolders struct {
+	takers    []holder
+	releasers []holder // empty without a rangeKey, because no taker then follows a releaser
+	overflow  bool     // takers is incomplete
+}
+
+// forgetBefore removes the holders whose ranges can collide neither with that of next, nor with a later one.
+func (v *valueHolders) forgetBefore(next holder, rangeKey int) {
+	later, _ := next.keys[rangeKey].Hull()
+	hasEnded := func(h holder) bool {
+		earlier, nonEmpty := h.keys[rangeKey].Hull()
+		return !nonEmpty || earlier.Before(later) && !earlier.Touches(later)
+	}
+	v.takers = slices.DeleteFunc(v.takers, hasEnded)
+	v.releasers = slices.DeleteFunc(v.releasers, hasEnded)
+}
+
+// take adds a change that takes the value. exclusion is nil for a unique value.
+func (v *valueHolders) take(ctx context.Context, g *stepGraph, taker holder, exclusion *globalindex.Exclusion) error {
+	if len(v.takers) < maxHolders {
+		v.takers = append(v.takers, taker)
+	} else {
+		v.overflow = true
+	}
+	for _, releaser := range v.releasers {
+		if err := g.addEdges(ctx, []holder{taker}, releaser, exclusion); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// release adds a change that releases the value. It splits the change if it cannot compare it with all takers.
+func (v *valueHolders) release(ctx context.Context, g *stepGraph, releaser holder, exclusion *globalindex.Exclusion, unknown bool) error {
+	mayCollide := unknown && slices.ContainsFunc(v.takers, func(t holder) bool { return t.seq != releaser.seq })
+	if mayCollide || v.overflow || len(v.releasers) == maxHolders {
+		return g.split(ctx, releaser.seq)
+	}
+	if rangeKey(exclusion) >= 0 {
+		v.releasers = append(v.releasers, releaser)
+	}
+	return g.addEdges(ctx, v.takers, releaser, exclusion)
 }
 
 // markConflicts marks the changes that must leave their places.
 func (s *stepOrderer) markConflicts(ctx context.Context, relationOf func(listed uint32) *relation) error {
 	var value []byte
-	var takers []taker // of the value; at most one more than maxTakers
+	var holders valueHolders // of the value
 	g := &stepGraph{held: s.held}
 	err := s.values.Drain(ctx, func(key, encodedKeys []byte) (err error) {
-		at, end := decodePlace(key), len(key)-valueSuffix
-		if !bytes.Equal(key[:end], value) {
+		at := decodePlace(key)
+		_, rest := cutSized(key[stepKeyBytes+4:])
+		if end := len(key) - len(rest); !bytes.Equal(key[:end], value) {
 			if len(value) == 0 || !bytes.Equal(key[:stepKeyBytes], value[:stepKeyBytes]) {
 				if err := g.begin(ctx, at); err != nil {
 					return err
 				}
 			}
-			value, takers = append(value[:0], key[:end]...), takers[:0]
+			value = append(value[:0], key[:end]...)
+			holders = valueHolders{takers: holders.takers[:0]}
 		}
 		var exclusion *globalindex.Exclusion
-		var keys []datum.Datum
+		h := holder{seq: at.seq}
 		if len(encodedKeys) > 0 {
 			exclusion = relationOf(binary.BigEndian.Uint32(encodedKeys)).exclusions[object.OID(binary.BigEndian.Uint32(key[stepKeyBytes:]))]
-			if keys, err = datum.DecodeTuple(bytes.Clone(encodedKeys[4:]), nil); err != nil {
+			if h.keys, err = datum.DecodeTuple(bytes.Clone(encodedKeys[4:]), nil); err != nil {
 				return err
 			}
 		}
-		releases, unknown := key[end] == 1, key[len(key)-1] == 1
-		switch {
-		case !releases:
-			takers = append(takers[:min(len(takers), maxTakers)], taker{at.seq, keys})
-			return nil
-		case len(takers) > maxTakers, unknown && slices.ContainsFunc(takers, func(t taker) bool { return t.seq != at.seq }):
-			return g.split(ctx, at.seq)
+		if i := rangeKey(exclusion); i >= 0 {
+			holders.forgetBefore(h, i)
 		}
-		return g.addEdges(ctx, takers, at.seq, keys, exclusion)
+		if releases := key[len(key)-valueSuffix] == 1; !releases {
+			return holders.take(ctx, g, h, exclusion)
+		}
+		return holders.release(ctx, g, h, exclusion, key[len(key)-1] == 1)
 	})
 	if err != nil {
 		return err
@@ -279,16 +340,16 @@ func (g *stepGraph) split(ctx context.Context, seq uint64) error {
 }
 
 // addEdges adds an edge to a releaser from each other change that collides with its old row. exclusion is nil for a unique value.
-func (g *stepGraph) addEdges(ctx context.Context, takers []taker, releaser uint64, keys []datum.Datum, exclusion *globalindex.Exclusion) (err error) {
+func (g *stepGraph) addEdges(ctx context.Context, takers []holder, releaser holder, exclusion *globalindex.Exclusion) (err error) {
 	var env expr.Env
 	env.Interrupt = ctx
 	for _, t := range takers {
-		collides := t.seq != releaser
+		collides := t.seq != releaser.seq
 		if collides && exclusion != nil {
-			collides, err = exclusion.Conflict(&env, t.keys, keys)
+			collides, err = exclusion.Conflict(&env, t.keys, releaser.keys)
 		}
 		if collides && err == nil {
-			err = g.addEdge(ctx, t.seq, releaser)
+			err = g.addEdge(ctx, t.seq, releaser.seq)
 		}
 		if err != nil {
 			return err

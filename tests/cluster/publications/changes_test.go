@@ -183,6 +183,28 @@ func testLongChain(t *testing.T, d *databases) {
 	}
 }
 
+// testManyBookings changes many keys of an exclusion constraint at once. A subscriber must get updates, in an order that it can apply.
+func testManyBookings(t *testing.T, d *databases) {
+	const rows = 1000
+	schema := fmt.Sprintf(`CREATE TABLE booking (id int PRIMARY KEY, hours int4range, EXCLUDE USING gist (hours WITH &&));
+		INSERT INTO booking SELECT n * 7 %% %[1]d, int4range(10 * n, 10 * n + 10) FROM generate_series(1, %[1]d) n;`, rows)
+	run(t, d.ssmr, schema+"CREATE PUBLICATION p FOR TABLE booking")
+	run(t, d.pg, schema)
+	read := slotReader(t, d)
+	for _, hours := range []string{
+		"int4range(lower(hours) + 5, upper(hours) + 5)", "int4range(lower(hours) - 25, upper(hours) - 25)",
+		"int4range(lower(hours) + 1, upper(hours))", "CASE WHEN id % 2 = 0 THEN 'empty' ELSE int4range(lower(hours) - 3, upper(hours) + 3) END",
+	} {
+		run(t, d.ssmr, "UPDATE booking SET hours = "+hours)
+		text := read()
+		if updates := strings.Count(text, "update "); updates != rows {
+			t.Fatalf("setting hours to %s sent %d updates, want %d", hours, updates, rows)
+		}
+		statements := regexp.MustCompile(`update booking N\((\d+),([^;]*)\);`).ReplaceAllString(text, "UPDATE booking SET hours = '$2' WHERE id = $1;")
+		run(t, d.pg, "BEGIN; "+statements)
+	}
+}
+
 // testLargeRows changes rows of nearly the maximum size. The old and the new one together exceed it.
 func testLargeRows(t *testing.T, d *databases) {
 	run(t, d.ssmr, "CREATE TABLE t (id int PRIMARY KEY, v text); ALTER TABLE t REPLICA IDENTITY FULL; CREATE PUBLICATION p FOR TABLE t")

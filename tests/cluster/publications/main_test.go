@@ -32,7 +32,7 @@ func TestPublications(t *testing.T) {
 		{"snapshot", testExportedSnapshot}, {"slots", testSlots}, {"recvlogical", testRecvlogical}, {"backup", testBackup},
 		{"positions", testPositions}, {"batches", testPositionsInBatches}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
 		{"steps", testStatementOrder}, {"concurrent", testConcurrentPublication}, {"repeated", testRepeatedWork}, {"large", testLargeRows},
-		{"chain", testLongChain}, {"tools", testTools}, {"consumers", testConsumers},
+		{"chain", testLongChain}, {"bookings", testManyBookings}, {"tools", testTools}, {"consumers", testConsumers},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, s.open(t, test.name)) })
