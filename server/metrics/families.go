@@ -102,6 +102,7 @@ var sections = []struct {
 		{"ssmr_reference_commits_total", counter, "", "Commits that have involved all partitions because they changed a reference table.", fromCounter("reference_commits")},
 		{"ssmr_transaction_spills_total", counter, "", "Times that a transaction of this node moved its buffered writes to temporary files.", fromCounter("transaction_spills")},
 		{"ssmr_bulk_commits_total", counter, "", "Commits of this node that sent writes from temporary files.", fromCounter("bulk_commits")},
+		{"ssmr_change_list_bytes_total", counter, "", "Bytes that the commits of this node have added to their rows, to list each change of a published table for streams.", fromCounter("change_list_bytes")},
 		{"ssmr_lock_escalations_total", counter, "", "Times that a transaction of this node had too many row locks, and replaced them by range locks.", fromCounter("lock_escalations")},
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
 		{"ssmr_direct_requests_total", counter, "", "Reads and writes of one row that ran directly, because this node leads the row's partition.", fromCounter("direct_requests")},

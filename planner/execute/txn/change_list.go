@@ -145,7 +145,7 @@ func (l *ChangeList) skip(table object.OID, since *changelist.Publications) {
 
 // isOwnAddition reports whether a skipped table is published only because of the transaction's own schema changes. Streams must
 // then omit its earlier writes. If another transaction has published it, they need them, because a subscriber may have copied
-// the table meanwhile.
+// the table since it was published.
 func (l *ChangeList) isOwnAddition(t *catalog.Table, since *changelist.Publications) bool {
 	if !l.catalogs.Changed() || !since.Catalog().Cluster.Has(format.EveryChange) || !l.publishes(l.visible(), t) {
 		return false

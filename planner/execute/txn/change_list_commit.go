@@ -33,6 +33,7 @@ func (t *Transaction) writeChangeList(ctx context.Context) error {
 	fallback := t.messagePartition()
 	w := changelist.NewWriter(t.ID().String(), func(p object.PartitionID, piece []byte) error {
 		t.Buffer.pieces++
+		l.mgr.changeListBytes.Add(int64(len(piece)))
 		if !slices.Contains(t.Buffer.piecePartitions, p) {
 			t.Buffer.piecePartitions = append(t.Buffer.piecePartitions, p)
 		}

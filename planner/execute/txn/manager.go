@@ -39,6 +39,7 @@ type Manager struct {
 	spills           atomic.Int64 // evictions from read/write sets
 	bulkCommits      atomic.Int64 // transactions that have committed spilled writes
 	referenceCommits atomic.Int64 // transactions that have written the copies of reference tables
+	changeListBytes  atomic.Int64 // size of the change lists that transactions have tried to commit
 }
 
 // NewManager returns a manager that sends its requests through router.
@@ -63,6 +64,7 @@ func (mgr *Manager) Counters() []status.Counter {
 		{Name: "table_lock_waits", Value: mgr.Locks.TableWaits()},
 		{Name: "trigger_calls", Value: mgr.deferred.TriggerCalls.Load()},
 		{Name: "reference_commits", Value: mgr.referenceCommits.Load()},
+		{Name: "change_list_bytes", Value: mgr.changeListBytes.Load()},
 	}
 }
 

@@ -125,6 +125,24 @@ func testConcurrentPublication(t *testing.T, d *databases) {
 	}
 }
 
+// testPublicationWithinWrite has a trigger publish its table. The INSERT has not collected its rows, so it must fail if the
+// change list needs them.
+func testPublicationWithinWrite(t *testing.T, d *databases) {
+	run(t, d.ssmr, `CREATE TABLE t (id int PRIMARY KEY); CREATE PUBLICATION p;
+		CREATE FUNCTION publish() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN ALTER PUBLICATION p ADD TABLE t; INSERT INTO t VALUES (0); RETURN NEW; END';
+		CREATE TRIGGER early BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.id = 1) EXECUTE FUNCTION publish();
+		CREATE TRIGGER late AFTER INSERT ON t FOR EACH ROW WHEN (NEW.id = 2) EXECUTE FUNCTION publish()`)
+	read := slotReader(t, d)
+	wantError(t, d.ssmr, "INSERT INTO t VALUES (1)", "0A000")
+	wantRows(t, d.ssmr, "SELECT (SELECT count(*) FROM t), (SELECT count(*) FROM pg_publication_tables)", "0 0")
+
+	const listed = "SELECT sum(value) FROM ssmr.counters WHERE name = 'change_list_bytes'"
+	before := run(t, d.ssmr, listed)
+	run(t, d.ssmr, "INSERT INTO t VALUES (2)")
+	wantSameLines(t, "the messages", read(), "insert t N(0); commit")
+	wantRows(t, d.ssmr, "SELECT ("+listed+") > "+before, "t")
+}
+
 // testRepeatedWork checks that a statement that is restarted, and a transaction that is replayed, send their changes once.
 func testRepeatedWork(t *testing.T, d *databases) {
 	run(t, d.ssmr, `CREATE TABLE outbox (id int PRIMARY KEY); CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0);
