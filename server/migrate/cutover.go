@@ -27,6 +27,8 @@ type CutoverOptions struct {
 	// Publisher is the connection string with which the source reaches the target. If it is empty, it is derived from
 	// Config.Target.
 	Publisher string
+	// Accept lists the changes of the source's roles that the target may lack. The patterns are as in Config.Skip.
+	Accept []string
 }
 
 // Cutover makes the target the database that applications write to. It asks for confirmation, closes the source, applies
@@ -51,6 +53,9 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 		return err
 	}
 	if err := m.checkNoSubscription(ctx); err != nil {
+		return err
+	}
+	if err := m.checkTargetHasRoles(ctx, o.Accept); err != nil {
 		return err
 	}
 	var runAsOwner bool
@@ -84,10 +89,13 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 		},
 		drain: m.drainSource,
 		seal: func(ctx context.Context) error {
+			if err := m.checkTargetHasRoles(ctx, o.Accept); err != nil {
+				return err
+			}
 			if err := m.compareSchema(ctx, objects); err != nil || !o.FailBack {
 				return err
 			}
-			if err := m.recordRoles(ctx); err != nil {
+			if err := m.recordRoles(ctx, m.target, atCutover); err != nil {
 				return err
 			}
 			return m.subscribe(ctx, o.Publisher, runAsOwner, false)

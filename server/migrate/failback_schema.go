@@ -40,7 +40,7 @@ func (m *Migration) checkSourceIsComplete(ctx context.Context, accepted []string
 			findings = append(findings, d.finding())
 		}
 	}
-	ofRoles, err := m.checkRoleChanges(ctx)
+	ofRoles, err := m.checkRoleChanges(ctx, m.target, m.source, atCutover)
 	if err != nil {
 		return c, err
 	}
@@ -54,8 +54,8 @@ func withoutRefreshes(objects []object) []object {
 	return slices.DeleteFunc(slices.Clone(objects), func(o object) bool { return o.Phase == following })
 }
 
-// rejectDifferences logs the differences between the databases, and fails unless all are accepted.
-func (m *Migration) rejectDifferences(findings []finding, accepted []string) error {
+// reportDifferences logs the differences between the databases, and returns the number of those that are not accepted.
+func (m *Migration) reportDifferences(findings []finding, accepted []string) int {
 	var rejected []finding
 	for _, f := range findings {
 		if slices.ContainsFunc(accepted, func(pattern string) bool { return patternMatches(pattern, f.Subject) }) {
@@ -64,14 +64,20 @@ func (m *Migration) rejectDifferences(findings []finding, accepted []string) err
 			rejected = append(rejected, f)
 		}
 	}
-	if m.report(rejected) == 0 {
+	return m.report(rejected)
+}
+
+// rejectDifferences fails unless all differences of the source from the target are accepted.
+func (m *Migration) rejectDifferences(findings []finding, accepted []string) error {
+	rejected := m.reportDifferences(findings, accepted)
+	if rejected == 0 {
 		return nil
 	}
 	hint := "Make the same changes in PostgreSQL, and repeat the command. If a difference is only one of spelling, or may be lost, name the object with --accept."
 	if m.state.phase == moved {
 		hint += " " + howToWrite
 	}
-	return failf("PostgreSQL differs from ssmr in %s\nHINT: %s", count(len(rejected), "object"), hint)
+	return failf("PostgreSQL differs from ssmr in %s\nHINT: %s", count(rejected, "object"), hint)
 }
 
 // finding describes a difference between the source's object and the target's.

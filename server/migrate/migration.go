@@ -31,7 +31,7 @@ type Config struct {
 	// partitions and children of a table are left out with it, as are the foreign keys and views that refer to it. Run
 	// records the list when it starts a migration, and later calls use the recorded one.
 	Skip []string
-	// IgnoreSessionsOf lists the roles whose sessions stay open when a database is closed. They must not write.
+	// IgnoreSessionsOf lists the roles whose sessions stay open when a database is closed.
 	IgnoreSessionsOf []string
 }
 

@@ -122,14 +122,18 @@ func (m *Migration) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	roles, err := m.roleObjects(ctx)
-	if err != nil {
-		return err
-	}
 	if err := m.target.run(ctx, "BEGIN; "+stateSchema); err != nil {
 		return err
 	}
 	if err := m.target.guardState(ctx); err != nil {
+		return err
+	}
+	// The record precedes the copy, so that the cutover notices a change between them.
+	if err := m.recordRoles(ctx, m.source, atStart); err != nil {
+		return err
+	}
+	roles, err := m.roleObjects(ctx)
+	if err != nil {
 		return err
 	}
 	if err := m.createRoleObjects(ctx, roles); err != nil {

@@ -106,6 +106,8 @@ func (m *Migration) chooseApplier(ctx context.Context, trustOwners bool) (runAsO
 	hint := fmt.Sprintf("Run \"%s\" in PostgreSQL, or omit --fail-back.", t.Remedy)
 	if strings.HasPrefix(t.Remedy, "GRANT ") {
 		hint += " A new privilege changes the schema, so the migration must then start again."
+	} else {
+		hint += " To keep that attribute out of ssmr, name the role with --accept."
 	}
 	if !trustOwners {
 		hint += " If you trust the owners of all tables with the privileges of the migration's role, you can add --trust-owners instead."

@@ -88,6 +88,8 @@ fails, the source is reopened. Otherwise it stays closed, and "migrate run" ends
 	cmd.Flags().BoolVar(&o.TrustOwners, "trust-owners", false, "allow --fail-back even if PostgreSQL must run the code of the tables' owners as the migration's role")
 	cmd.Flags().StringVar(&o.Publisher, "publisher", "",
 		"connection `string` with which PostgreSQL reaches ssmr; the default is SSMR_MIGRATE_PUBLISHER, or else the hosts and the login of --target")
+	cmd.Flags().StringArrayVar(&o.Accept, "accept", nil,
+		"cut over although the role, privilege or setting with this `name`, as the command prints it, has changed only in PostgreSQL; * matches any text; can be repeated")
 	return withMigration(cmd, environ, migrateFlags{confirm: true, sessions: true}, func(m *migrate.Migration, ctx context.Context) error {
 		if o.Publisher != "" && !o.FailBack {
 			return usageErrorf(cmd, "--publisher requires --fail-back")
@@ -171,7 +173,7 @@ func withMigration(cmd *cobra.Command, environ []string, flags migrateFlags, run
 	}
 	if flags.sessions {
 		cmd.Flags().StringArrayVar(&cfg.IgnoreSessionsOf, "ignore-sessions-of", nil,
-			"leave the sessions of this `role` open, such as a provider's monitoring; they must not write; can be repeated")
+			"leave the sessions of this `role` open, such as a provider's monitoring; can be repeated")
 	}
 	if flags.confirm {
 		cmd.Flags().BoolVar(&ui.confirmed, "yes", false, "do not ask for confirmation")

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
 // recreate replaces the database with an empty one that has the given options.
@@ -136,6 +138,21 @@ func testLaterObjects(t *testing.T, p pair) {
 	contains(t, p.Run(0, "failback", "--yes", "--accept", "POLICY *"), "accepting the difference in POLICY public.item few")
 	p.source.expect("app", "SELECT n, nextval('ticket') FROM total", "3|2")
 	p.target.expect("postgres", "SELECT count(*) FROM pg_database WHERE datname LIKE '%scratch%'", "0")
+}
+
+// testRoleChanges changes the source's roles after they have been copied.
+func testRoleChanges(t *testing.T, p pair) {
+	p.source.run("CREATE USER leaver IN ROLE readers")
+	p.follow()
+	const change = `REVOKE readers FROM leaver; ALTER ROLE leaver NOLOGIN; CREATE ROLE newcomer;
+		ALTER DATABASE role_changes SET TimeZone = 'Asia/Tokyo'; REVOKE CONNECT ON DATABASE role_changes FROM PUBLIC;`
+	p.source.run(change + "ALTER ROLE leaver PASSWORD 'rotated'")
+	session := p.source.connect("app")
+	contains(t, p.Run(1, "cutover", "--yes"), "error: MEMBERSHIP of leaver in readers: it has changed in PostgreSQL", "error: ROLE leaver", "error: ROLE newcomer",
+		"error: PASSWORD of leaver", "error: SETTING timezone of all roles in the database", "error: DATABASE PRIVILEGE CONNECT of PUBLIC", "in 6 objects")
+	harness.MustExec(t, session, "DELETE FROM item")
+	p.target.run(change)
+	contains(t, p.Run(0, "cutover", "--yes", "--accept", "PASSWORD of leaver"), "accepting the difference in PASSWORD of leaver")
 }
 
 func testSubscribedSource(t *testing.T, p pair) {

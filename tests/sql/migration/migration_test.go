@@ -213,6 +213,7 @@ func TestMigrate(t *testing.T) {
 		{"reserved_schema", smallSchema, testReservedSchema},
 		{"lock_out", lockOutSchema, testLockOut},
 		{"role_conflict", smallSchema, testRoleConflict},
+		{"role_changes", smallSchema, testRoleChanges},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, newPair(t, postgres.Address, cluster.Nodes[1].SQL, test.schema)) })

@@ -64,6 +64,6 @@ func TestRestrictedOwner(t *testing.T) {
 		p := newPair(t, postgres.Address, target, forcedSchema)
 		run := p.follow()
 		p.source.run("ALTER ROLE app BYPASSRLS")
-		returnWithNote(p, run)
+		returnWithNote(p, run, "--accept", "ROLE app")
 	})
 }

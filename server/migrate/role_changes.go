@@ -8,10 +8,14 @@ import (
 )
 
 // A dump omits roles and the properties of the database. They may differ between the servers from the start, because roles belong to
-// a whole cluster. A fail-back therefore compares only those that have changed in the target since the cutover.
+// a whole cluster. A cutover therefore compares only those that have changed in the source since the start, and a fail-back those
+// that have changed in the target since the cutover.
 
-// atCutover marks the stored objects that hold the result of roleFacts at the cutover. They are never executed.
-const atCutover phase = "after cutover"
+// These mark the stored objects that hold a result of roleFacts. They are never executed.
+const (
+	atStart   phase = "after start"   // of the source
+	atCutover phase = "after cutover" // of the target
+)
 
 // roleFactsQuery returns the name of each property, and a digest of its value. It omits the settings that only ssmr has, and the
 // one that closes a database.
@@ -50,52 +54,56 @@ func queryMap(ctx context.Context, d *database, sql string, args ...any) (map[st
 	return values, err
 }
 
-// recordRoles stores the target's roleFacts for checkRoleChanges.
-func (m *Migration) recordRoles(ctx context.Context) error {
-	facts, err := m.target.roleFacts(ctx)
+// recordRoles stores the roleFacts of d for checkRoleChanges.
+func (m *Migration) recordRoles(ctx context.Context, d *database, at phase) error {
+	facts, err := d.roleFacts(ctx)
 	if err != nil {
 		return err
 	}
 	var objects []object
 	for name, digest := range facts {
-		objects = append(objects, object{Name: name, Phase: atCutover, SQL: digest})
+		objects = append(objects, object{Name: name, Phase: at, SQL: digest})
 	}
-	if err := m.target.run(ctx, "DELETE FROM ssmr_migration.objects WHERE phase = $1", string(atCutover)); err != nil {
+	if err := m.target.run(ctx, "DELETE FROM ssmr_migration.objects WHERE phase = $1", string(at)); err != nil {
 		return err
 	}
 	return m.storeObjects(ctx, objects)
 }
 
-// checkRoleChanges reports the roleFacts that have changed in the target since the cutover, unless the source agrees with them. If the
-// cutover has not recorded them, it reports all that differ.
-func (m *Migration) checkRoleChanges(ctx context.Context) (findings []finding, err error) {
-	before, err := queryMap(ctx, m.target, "SELECT name, sql FROM ssmr_migration.objects WHERE phase = $1", string(atCutover))
+// checkRoleChanges reports the roleFacts that have changed in from since recordRoles, unless to agrees with them. If they were not
+// recorded, it reports all that differ.
+func (m *Migration) checkRoleChanges(ctx context.Context, from, to *database, at phase) (findings []finding, err error) {
+	before, err := queryMap(ctx, m.target, "SELECT name, sql FROM ssmr_migration.objects WHERE phase = $1", string(at))
 	if err != nil {
 		return nil, err
 	}
-	now, err := m.target.roleFacts(ctx)
+	now, err := from.roleFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	source, err := m.source.roleFacts(ctx)
+	other, err := to.roleFacts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	closed, err := m.target.isClosed(ctx)
+	closed, err := from.isClosed(ctx)
 	if err != nil {
 		return nil, err
+	}
+	problem := "it has changed in ssmr since the cutover, and differs in PostgreSQL"
+	if from.isSource {
+		problem = "it has changed in PostgreSQL since the migration started, and differs in ssmr"
 	}
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(now))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
 		isConnect := strings.HasPrefix(name, "DATABASE PRIVILEGE CONNECT ")
-		f := finding{Subject: name, Problem: "it has changed in ssmr since the cutover, and differs in PostgreSQL", Advice: "Make the same change there."}
+		f := finding{Subject: name, Problem: problem, Advice: "Make the same change there."}
 		switch {
 		case before[name] == now[name], isConnect && closed:
 			continue
-		case isConnect: // the source's privilege is revoked while it is closed
+		case isConnect && to.isSource: // the source's privilege is revoked while it is closed
 			f.Advice = "Add --accept, and make the same change there after the fail-back."
-		case source[name] == now[name]:
+		case other[name] == now[name]:
 			continue
 		case strings.HasPrefix(name, "PASSWORD "):
 			f.Advice = "Copy rolpassword from pg_authid with ALTER ROLE ... PASSWORD. If only a superuser could read the result, also add --accept."
@@ -103,4 +111,17 @@ func (m *Migration) checkRoleChanges(ctx context.Context) (findings []finding, e
 		findings = append(findings, f)
 	}
 	return findings, nil
+}
+
+// checkTargetHasRoles fails if the target lacks a change of the source's roles, which Run copies only once.
+func (m *Migration) checkTargetHasRoles(ctx context.Context, accepted []string) error {
+	findings, err := m.checkRoleChanges(ctx, m.source, m.target, atStart)
+	if err != nil {
+		return err
+	}
+	if n := m.reportDifferences(findings, accepted); n > 0 {
+		return failf("ssmr differs from PostgreSQL in %s\nHINT: Make the same changes in ssmr, and repeat the command. "+
+			"If a change may be lost, name the object with --accept.", count(n, "object"))
+	}
+	return nil
 }
