@@ -102,6 +102,8 @@ func (w *writer) functionName(e *ast.Call) string {
 	switch chosen, isUserDefined := w.m.Routines[e]; {
 	case isUserDefined && w.stored != nil:
 		return w.stored.add(catalog.NameReference{Routine: chosen.OID})
+	case isUserDefined && bundled.OfFunction(chosen.Routine.Name) != "": // the extension's function is visible in every search path
+		return qualified(w.m.Catalog.SchemaName(chosen.Schema), chosen.Routine.Name)
 	case isUserDefined:
 		return w.names.RoutineName(uint32(chosen.OID))
 	case bundled.OfFunction(e.Name) != "" && w.stored != nil:
