@@ -25,6 +25,9 @@ type setReturningCalls struct {
 	afterGrouping bool
 	// afterDistinct is true if they are also evaluated after DISTINCT ON.
 	afterDistinct bool
+	// trigger is a volatile column of the input rows, which the optimizer cannot replace by a constant. Passing it to a volatile
+	// level makes the join call its functions again for each row.
+	trigger expr.Expr
 }
 
 // setReturningLevel is a list of set-returning functions that are evaluated in lockstep. A function whose arguments
@@ -194,7 +197,15 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 		return nil
 	})
 	s.ensureOutput()
+	clock, err := expr.NewFunction("clock_timestamp")
+	perRow := err == nil && slices.ContainsFunc(sel.series.levels, (*setReturningLevel).isVolatile)
+	if perRow {
+		inner.Output = append(inner.Output, logical.Column{Expr: clock, Name: "row"})
+	}
 	from := &logical.Subquery{Base: b.optimizer.NewColumnIDs(len(inner.Output)), Query: sel.addWindowStage(inner)}
+	if perRow {
+		sel.series.trigger = expr.NewColumn(from.Base+len(inner.Output)-1, clock.Type(), "row")
+	}
 	number := func(i int) int {
 		if i >= seriesBase {
 			return i - seriesBase
@@ -209,7 +220,6 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 // join adds a lateral join of the functions' output to the relation from, which is nil if the query has no FROM
 // clause. The number callback maps the columns in the functions' arguments to their final column numbers.
 func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number func(int) int) logical.Relation {
-	input, _ := from.(*logical.Subquery)
 	for _, step := range s.levels {
 		outer := &outerRefs{lateral: true}
 		list := make([]*plan.Series, len(step.rows))
@@ -227,8 +237,8 @@ func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number 
 			}
 			list[i] = &over
 		}
-		if s.afterGrouping && step.isVolatile() { // a parameter makes the join call the functions again for each row
-			_, _ = b.capture(outer, expr.NewColumn(input.Base, input.Query.Output[0].Expr.Type(), "")) // a column cannot fail
+		if s.trigger != nil && step.isVolatile() {
+			_, _ = b.capture(outer, s.trigger) // a column cannot fail
 		}
 		rows := &logical.ComputedRows{Base: step.base - seriesBase, Stage: &plan.RowsFrom{Series: list}, Outer: outer.Outer}
 		if len(list) == 1 {

@@ -59,6 +59,10 @@ SELECT i, unnest(ARRAY[nextval('sl_calls')]) FROM generate_series(1, 4) i WHERE 
 SELECT i, sl_next(), generate_series(1, 2) FROM generate_series(1, 3) i;
 SELECT count(DISTINCT n) FROM (SELECT unnest(ARRAY[a + random()]) AS n FROM generate_series(1, 2) a, generate_series(1, 3) b) q;
 SELECT count(DISTINCT n) FROM (SELECT count(*), sl_next() AS n FROM generate_series(1, 6) i GROUP BY i % 3) q;
-SELECT sl_next();
+SELECT count(DISTINCT n) FROM (SELECT 1, sl_next() AS n FROM generate_series(1, 5)) q;
+SELECT count(DISTINCT n) FROM (SELECT one, unnest(ARRAY[gen_random_uuid()]) AS n FROM (SELECT 1 AS one FROM lists) l) q;
+SELECT count(DISTINCT n) FROM (SELECT rank() OVER (ORDER BY i / 2), sl_next() AS n FROM generate_series(1, 5) i) q;
+SELECT DISTINCT ON (i / 2) i / 2, sl_next() > 0 FROM generate_series(1, 5) i ORDER BY i / 2;
+SELECT sl_next() > 0;
 DROP FUNCTION sl_next;
 DROP SEQUENCE sl_calls;
