@@ -199,7 +199,7 @@ func (p *portal) execute(ctx context.Context, maxRows int64, sink session.RowSin
 	case p.Done:
 		return p.executeCompleted()
 	case !p.Begun:
-		p.run.hasRowLimit = maxRows > 0
+		p.run.rowLimit = max(maxRows, 0)
 		if err := p.Start(ctx); err != nil {
 			p.run.record("", err)
 			return session.Completion{}, err

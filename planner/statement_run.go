@@ -54,9 +54,9 @@ type statementRun struct {
 	joined       bool                 // the statement is part of a multi-statement transaction
 	ownsTxn      bool                 // the session's transaction belongs to this statement alone; see chooseTransaction
 	nonAtomic    bool                 // a routine that may end the transaction runs the statement directly
-	hasRowLimit  bool                 // see stmt.Settings.HasRowLimit
+	rowLimit     int64                // of the first Execute message, or 0
 	streams      bool                 // the statement is the query of a routine's cursor or loop; see streamedRows
-	callsOnFetch bool                 // see fetchCallInput
+	callsOnFetch bool                 // it calls volatile functions as its rows are fetched
 	replayed     bool                 // this run is part of a transaction replay
 	checksum     txnblock.RowChecksum // covers the returned rows if joined is true
 
@@ -220,14 +220,17 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		settings.edit().Cursor = true
 		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && p.RowLock() == nil
 	}
-	if r.hasRowLimit && p.ReadOnly {
+	if r.rowLimit > 0 && p.ReadOnly {
 		settings.edit().HasRowLimit = true
+		if r.ownsTxn { // the portal ends with the transaction
+			settings.edit().MaxRows = r.rowLimit
+		}
 	}
-	if r.st.IsDeclared() || r.streams && !borrowsVariables(p) || r.hasRowLimit && s.tx.Explicit() {
+	if r.fetchesLater(p) {
 		if stage := p.FetchLockStage(); stage != nil {
 			settings.edit().Cursor = true
 			settings.edit().FetchLocks = stage
-		} else if input := r.fetchCallInput(p); input != nil {
+		} else if input := p.FetchCallInput(); input != nil && (r.streams || p.Routines.MayWrite()) { // other queries are lazy anyway
 			settings.edit().Cursor = true
 			settings.edit().FetchInput = input
 		}
@@ -257,7 +260,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if p.AltersDatabases {
 		return r.alterDatabases(ctx)
 	}
-	if r.callsOnFetch = settings.current.FetchInput != nil; r.callsOnFetch {
+	if r.callsOnFetch = settings.current.FetchInput != nil || p.Routines.Any() && x.WorksOnFetch(); r.callsOnFetch {
 		r.returnedRow = true // a restart would repeat the effects of the calls
 	} else if joined && projectsAfterLimit(p) {
 		r.result = &prefetchResult{Result: x}
@@ -265,13 +268,10 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	return nil
 }
 
-// fetchCallInput returns plan.Plan.FetchCallInput if the statement would otherwise compute all its rows at once. The rows must be
-// fetched before the transaction commits.
-func (r *statementRun) fetchCallInput(p *plan.Plan) plan.Stage {
-	if r.ownsTxn || !r.streams && !(p.Routines.MayWrite() && r.s.tx.Explicit()) {
-		return nil
-	}
-	return p.FetchCallInput()
+// fetchesLater reports whether the consumer may fetch only some rows, and fetches them before the transaction commits.
+func (r *statementRun) fetchesLater(p *plan.Plan) bool {
+	isPortal := r.rowLimit > 0 && (r.s.tx.Explicit() || p.Routines.MayWrite())
+	return !r.ownsTxn && (r.st.IsDeclared() || r.streams && !borrowsVariables(p) || isPortal)
 }
 
 // prepareRestart decides whether the statement is restarted after err. If so, it prepares the next attempt and

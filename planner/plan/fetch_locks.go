@@ -7,7 +7,7 @@ import (
 )
 
 // FetchLockStage returns the stage that can lock the rows of a query as they are fetched: a *Scan, a *Sort of one, or a
-// *LockRows. The stages above it read nothing and call no routine. It returns nil if the query must take its locks together.
+// *LockRows. The stages above it read nothing from its snapshot. It returns nil if the query must take its locks together.
 //
 // A query with LIMIT is excluded, because it asks for a batch. So is a join that waits for its locks: it restarts if a row
 // has changed, which is impossible once a row has been fetched.
@@ -16,14 +16,13 @@ func (p *Plan) FetchLockStage() Stage {
 	if !ok || p.HasModifyingCTE() {
 		return nil
 	}
-	readsOrCalls := func(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasRoutine(x) }
 	for stage := q.Stage; ; {
 		switch s := stage.(type) {
 		case *TrimColumns:
 			stage = s.Input
 			continue
 		case *Project:
-			if stage = s.Input; !slices.ContainsFunc(s.Exprs, readsOrCalls) {
+			if stage = s.Input; !slices.ContainsFunc(s.Exprs, readsSnapshot) {
 				continue
 			}
 		case *Scan:
@@ -43,6 +42,8 @@ func (p *Plan) FetchLockStage() Stage {
 	}
 }
 
+func readsSnapshot(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasStableRoutine(x) }
+
 func canLockOnFetch(s *Scan) bool {
 	return s.Lock != nil && s.LockedBy == nil && s.Limit == nil && s.Goal == nil && !s.Access.byOneUniqueKey()
 }
@@ -55,7 +56,6 @@ func (p *Plan) FetchCallInput() (input Stage) {
 	if !ok || p.HasModifyingCTE() || p.LocksRows || p.RowLock() != nil {
 		return nil
 	}
-	readsSnapshot := func(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasStableRoutine(x) }
 	for stage := q.Stage; ; {
 		var exprs []expr.Expr
 		switch s := stage.(type) {
@@ -67,6 +67,11 @@ func (p *Plan) FetchCallInput() (input Stage) {
 			if stage, exprs = s.Input, []expr.Expr{s.Cond}; s.OneTime {
 				return input
 			}
+		case *Values:
+			if len(s.Rows) <= 1 && input == stage { // there are no further rows to spare
+				return nil
+			}
+			return input
 		default:
 			return input
 		}

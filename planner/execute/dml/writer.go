@@ -82,6 +82,9 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 	}
 	// All rows are computed here, so that no routine runs and no CTE writes after the statement has started.
 	if _, query := wr.Plan.Root.(*plan.Query); wr.Rows != nil && (routines || query) && !wr.Scanner.WorksOnFetch() {
+		if n := wr.Settings.MaxRows; n > 0 && query {
+			wr.Rows = operator.First(wr.Rows, n)
+		}
 		if err := wr.MaterializeRows(ctx); err != nil {
 			return err
 		}

@@ -185,6 +185,9 @@ type limitRows struct {
 	last []datum.Datum     // last row within the limit, for WITH TIES
 }
 
+// First returns the first n rows of input.
+func First(input Rows, n int64) Rows { return &limitRows{input: input, count: n} }
+
 func (r *limitRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.ended || r.count == 0 && r.last == nil {
 		r.end()

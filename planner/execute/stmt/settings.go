@@ -82,6 +82,8 @@ type Settings struct {
 	FetchInput plan.Stage
 	// HasRowLimit is true if the client has asked for only the first rows of a query. It may never fetch the others.
 	HasRowLimit bool
+	// MaxRows, if not 0, is the number of rows after which a query that calls routines ends, because no more can be fetched.
+	MaxRows int64
 	// MoveRate limits MOVE to this many objects per second. 0 means no limit.
 	MoveRate int64
 	// Statement identifies the statement that is starting. It is called only for sampled and traced statements, and may

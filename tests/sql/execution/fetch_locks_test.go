@@ -182,3 +182,33 @@ func TestPortalLocksRowsOnFetch(t *testing.T) {
 		}
 	})
 }
+
+func TestRowLimitBoundsCalls(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(`CREATE TABLE letter (id int PRIMARY KEY); INSERT INTO letter SELECT generate_series(1, 50); CREATE TABLE sent (id int);
+			CREATE FUNCTION send(int) RETURNS int LANGUAGE sql AS 'INSERT INTO sent VALUES ($1) RETURNING id'`)
+		for _, before := range []string{"", "SELECT 1", "BEGIN"} {
+			f := s.conn.Frontend()
+			for i, sql := range []string{before, "SELECT send(id) FROM letter ORDER BY id"} {
+				if sql != "" {
+					f.Send(&pgproto3.Parse{Query: sql})
+					f.Send(&pgproto3.Bind{})
+					f.Send(&pgproto3.Execute{MaxRows: uint32(2 * i)})
+				}
+			}
+			f.Send(&pgproto3.Sync{})
+			err := f.Flush()
+			for ready := false; !ready && err == nil; {
+				var m pgproto3.BackendMessage
+				m, err = s.conn.ReceiveMessage(t.Context())
+				_, ready = m.(*pgproto3.ReadyForQuery)
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.exec("COMMIT")
+			s.want("WITH gone AS (DELETE FROM sent RETURNING id) SELECT id FROM gone ORDER BY id", "1,2")
+		}
+	})
+}

@@ -19,6 +19,15 @@ FETCH PRIOR FROM c;
 COMMIT;
 SELECT taken();
 
+CREATE TABLE sent (id int);
+CREATE FUNCTION send(int) RETURNS int LANGUAGE sql AS 'INSERT INTO sent VALUES ($1) RETURNING id';
+BEGIN;
+DECLARE c CURSOR FOR SELECT send(id) FROM chore ORDER BY id FOR UPDATE SKIP LOCKED;
+FETCH 2 FROM c;
+COMMIT;
+DO $$ DECLARE r record; BEGIN FOR r IN SELECT send(id) FROM chore FOR UPDATE LOOP EXIT; END LOOP; END $$;
+SELECT count(*) FROM sent;
+
 -- WITH HOLD reads the remaining rows before the commit.
 BEGIN;
 DECLARE held CURSOR WITH HOLD FOR SELECT take(id) FROM chore;
