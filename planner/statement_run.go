@@ -238,10 +238,11 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if r.st.Cursor {
 		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
-	outer := s.frame.Effects
-	s.frame.Effects, s.frame.Starting = &r.effects, r.st
+	leave := s.frame.Compute(p, &r.effects)
+	s.frame.Starting = r.st
 	x, joined, err := s.execute(ctx, p, params, settings.current)
-	s.frame.Effects, s.frame.Starting = outer, nil
+	s.frame.Starting = nil
+	leave()
 	r.s.log.Audit(r.st, p, err)
 	if r.joined = joined; r.joined {
 		r.checksum.Sorted = hasOrderedOutput(p)
@@ -400,12 +401,11 @@ func (r *statementRun) pull(ctx context.Context) ([]datum.Datum, bool, error) {
 		if !r.returnedRow {
 			ctx = r.retries.Attempt(ctx)
 		}
-		outer := r.s.frame.Effects
-		r.s.frame.Effects = &r.effects
+		leave := r.s.frame.Compute(r.plan, &r.effects)
 		restore := r.s.routines.UseConfinement(r.confinement)
 		row, ok, err := r.result.Next(ctx)
 		restore()
-		r.s.frame.Effects = outer
+		leave()
 		if err == nil {
 			r.returnedRow = r.returnedRow || ok
 			return row, ok, nil

@@ -267,7 +267,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.queries.expandSubtables(p); err != nil {
 		return err
 	}
-	if err := firstError(b.queries.checkPopulated(), b.Exprs.tenantChanges.check(b.Names.tables)); err != nil {
+	if err := b.queries.checkPopulated(); err != nil {
 		return err
 	}
 	if err := b.builder.build(p, len(params.Types())); err != nil {
@@ -288,6 +288,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	p.NeedsValues = b.builder.optimizer.NeedsValues
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
+	p.FixesTenantFor = b.Exprs.settingCalls.guardedTable(p.Tables)
 	b.dml.finishCascades(p)
 	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
 	p.ReadsXmin = b.columns.system.readsXmin

@@ -100,8 +100,8 @@ func (b *ExprBinder) noteBuiltinCall(e *ast.Call, call expr.Expr, p *ClauseConte
 	if slices.Contains(stateWriters, e.Name) {
 		b.noteStateChanges(call)
 	}
-	if e.Name == "set_config" && p.arguments == nil { // an inlined function must behave like one that is called
-		b.tenantChanges.note(e, call)
+	if p.arguments == nil { // an inlined function must behave like one that is called
+		b.settingCalls.note(e, call)
 	}
 	if e.Name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
 		b.noteCall(expr.Volatile)

@@ -71,7 +71,7 @@ type ExprBinder struct {
 	targetUses    int             // the number of references to the variable RoutineScope.SuffixOf
 
 	changesSequences bool // see noteStateChanges
-	tenantChanges    tenantChanges
+	settingCalls     settingCalls
 
 	format     datum.Format // the session's settings for parsing literals
 	rowTypes   rowTypeRegistry

@@ -47,6 +47,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case err != nil:
 		return nil, err
 	case !m.def.Routine.ReturnsSet:
+		b.settingCalls.note(e, call)
 		return b.inlineOrCall(m.def, call), nil
 	case p.series == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "set-returning functions are not allowed in %s", p.Name).At(e.Position())

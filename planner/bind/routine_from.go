@@ -62,6 +62,7 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 	if err != nil {
 		return nil, err
 	}
+	b.settingCalls.note(e, call)
 	rows := &routineRows{}
 	if rows.fields, err = b.resultFields(fn, m.def, call); err != nil {
 		return nil, err

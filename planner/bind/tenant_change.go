@@ -1,40 +1,48 @@
 package bind
 
 import (
-	"strings"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// tenantChanges holds the calls of set_config by which a statement sets plan.TenantSetting. Its value is true if the call reads the
-// key from a row.
+// settingCalls holds the calls by which a statement might try to confine itself to a tenant. The confinement is part of the plan,
+// so such a call comes too late, and the statement would see the rows of other tenants. It must fail if it does set the tenant.
 //
-// The confinement is part of the plan, so such a call comes too late for its own statement. That statement would see the rows of
-// other tenants, and is therefore rejected. The exception is a query that looks up the key for the statements after it.
-type tenantChanges map[*ast.Call]bool
+// A statement may set the tenant for other statements. It then takes the key from its rows: it either looks the key up in its
+// select list, or calls a function for each tenant. The value of an element is true if its arguments come from a row.
+type settingCalls map[*ast.Call]bool
 
-// note records e, a call of set_config that is bound to x, if it sets the tenant.
-func (c *tenantChanges) note(e *ast.Call, x expr.Expr) {
-	call, ok := x.(*expr.Call)
-	if !ok {
-		return
+// note records e, which is bound to call, if it is such a call.
+func (c *settingCalls) note(e *ast.Call, call expr.Expr) {
+	var isSuspect bool
+	readsRow := expr.HasColumns(call) || expr.HasSubquery(call)
+	switch call := call.(type) {
+	case *expr.Call:
+		isSuspect = call.Fn.Name == "set_config"
+	case *expr.RoutineCall:
+		isSuspect = !readsRow && call.Volatility != expr.Immutable
 	}
-	name, ok := call.Args[0].(*expr.Const)
-	if !ok || !strings.EqualFold(name.Value.Text(), plan.TenantSetting) {
+	if !isSuspect {
 		return
 	}
 	if *c == nil {
-		*c = tenantChanges{}
+		*c = settingCalls{}
 	}
-	(*c)[e] = expr.HasColumns(call.Args[1]) || expr.HasSubquery(call.Args[1])
+	(*c)[e] = readsRow
 }
 
-// allowLookups forgets the calls in the select list of the outermost query that read the key from a row.
-func (c tenantChanges) allowLookups(s *ast.Select) {
+// allowLookups forgets the calls in the select list of the outermost query that read the key from a row. A subquery in another item
+// would expect to be confined.
+func (c settingCalls) allowLookups(s *ast.Select, items []outputColumn) {
+	expectsTenant := func(it outputColumn) bool {
+		return expr.HasSubquery(it.x) && !expr.CallsSessionFunction(it.x, "set_config")
+	}
+	if len(c) == 0 || slices.ContainsFunc(items, expectsTenant) {
+		return
+	}
 	for _, item := range s.Items {
 		if e, ok := item.Expr.(*ast.Call); ok && c[e] {
 			delete(c, e)
@@ -42,15 +50,11 @@ func (c tenantChanges) allowLookups(s *ast.Select) {
 	}
 }
 
-// check fails if a call remains, and one of the statement's tables is in a placement group.
-func (c tenantChanges) check(tables []*catalog.Table) error {
-	for e := range c {
-		for _, t := range tables {
-			if groupsName(t) != "" {
-				return pgerror.NotSupported("setting %s in a statement that uses table %q", plan.TenantSetting, t.Name).
-					WithDetail("The setting does not confine the statement that changes it.").
-					WithHint("Call set_config in an earlier statement of the transaction.").At(e.Position())
-			}
+// guardedTable returns plan.Plan.FixesTenantFor.
+func (c settingCalls) guardedTable(tables []*catalog.Table) *catalog.Table {
+	for i := 0; i < len(tables) && len(c) > 0; i++ {
+		if groupsName(tables[i]) != "" {
+			return tables[i]
 		}
 	}
 	return nil

@@ -72,6 +72,9 @@ type Plan struct {
 	SecurityKey       string
 	// Tenant is set if the statement is confined to a placement group that has a key.
 	Tenant *Tenant
+	// FixesTenantFor, if not nil, is a table of the tenants. TenantSetting must not change while the statement runs, because the
+	// change would not confine that table.
+	FixesTenantFor *catalog.Table
 	// Copy is set for COPY, whose rows are sent to or received from the client as copy data.
 	Copy *Copy
 	// ReadOnly means that the statement changes nothing.

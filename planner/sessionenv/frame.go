@@ -7,7 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/prepared"
 )
 
@@ -24,9 +26,12 @@ type Frame struct {
 	// statement is computing rows. Each execution owns its Effects, so a suspended portal keeps them
 	// between calls.
 	Effects *Effects
+	Plan    *plan.Plan // of the statement that Effects belongs to; may be nil
 	// Starting is the statement whose execution is being started. It is nil at other times.
 	Starting *prepared.Statement
 	Outer    *Frame // the frame of the statement that called the running routine; nil outside routines
+	// hasOwnTenant means that the running routine has a SET clause for the tenant, so its callers keep theirs.
+	hasOwnTenant bool
 
 	PlanningMemory   memory.Reservation // memory for parsing and planning the statement
 	PlanGrowthMemory memory.Reservation // additional memory that binding the statement needed
@@ -47,6 +52,28 @@ func (f *Frame) Push(ctx context.Context) {
 func (f *Frame) Pop() {
 	f.ReleaseMemory()
 	*f = *f.Outer
+}
+
+// Compute makes p the statement that is computing rows, until leave is called.
+func (f *Frame) Compute(p *plan.Plan, effects *Effects) (leave func()) {
+	outerPlan, outerEffects := f.Plan, f.Effects
+	f.Plan, f.Effects = p, effects
+	return func() { f.Plan, f.Effects = outerPlan, outerEffects }
+}
+
+// checkTenantChange fails if a running statement would expect a change of the tenant to confine it.
+func (f *Frame) checkTenantChange() error {
+	for ; f != nil; f = f.Outer {
+		if f.Plan != nil && f.Plan.FixesTenantFor != nil {
+			return pgerror.NotSupported("setting %s in a statement that uses table %q", plan.TenantSetting, f.Plan.FixesTenantFor.Name).
+				WithDetail("The setting does not confine the statement that changes it.").
+				WithHint("Set it in an earlier statement of the transaction.")
+		}
+		if f.hasOwnTenant {
+			break
+		}
+	}
+	return nil
 }
 
 // StatementTime returns the start time of the statement in microseconds.

@@ -129,6 +129,11 @@ func (ss *Settings) set(name, value string, local bool) error {
 	if len(value) > maxSettingBytes {
 		return pgerror.New(pgerror.InvalidParameterValue, "value of parameter \"%s\" is longer than %d bytes", name, maxSettingBytes)
 	}
+	if key == plan.TenantSetting {
+		if err := ss.Frame.checkTenantChange(); err != nil {
+			return err
+		}
+	}
 	if err := ss.Values.Reserve(key, value); err != nil {
 		return err
 	}
@@ -283,6 +288,7 @@ func (ss *Settings) ApplyClauses(clauses []string) (restore func(), err error) {
 		name, value, _ := strings.Cut(clause, "=")
 		_, key := settings.Find(name)
 		before.Add(key, ss.Values.Save(key))
+		ss.Frame.hasOwnTenant = ss.Frame.hasOwnTenant || key == plan.TenantSetting
 		if err = ss.set(name, value, true); err != nil {
 			break
 		}

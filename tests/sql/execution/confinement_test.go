@@ -256,7 +256,16 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 func TestStatementCannotSetItsOwnTenant(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		s := startTracker(t, 1)
+		s.exec(`CREATE FUNCTION set_tenant(bigint) RETURNS text LANGUAGE sql AS $$SELECT set_config('ssmr.tenant', $1::text, true)$$;
+			CREATE FUNCTION tasks_of(bigint) RETURNS bigint LANGUAGE plpgsql AS $$
+				BEGIN PERFORM set_tenant($1); RETURN (SELECT count(*) FROM task); END $$;
+			PREPARE named AS SELECT set_config($1, '7', true), id FROM task`)
+		s.want("SELECT sum(tasks_of(id)) FROM tenant", "60")
 		for _, sql := range []string{
+			"WITH s AS (SELECT set_tenant(7)) UPDATE task SET title = 'x' FROM s",
+			"SELECT id FROM tasks_of(7), task",
+			"EXECUTE named ('ssmr.tenant')",
+			"SELECT set_config('ssmr.tenant', id::text, true), (SELECT count(*) FROM task) FROM tenant WHERE id = 7",
 			"SELECT set_config('ssmr.tenant', '7', true), id FROM task",
 			"WITH s AS (SELECT set_config('SSMR.tenant', '7', true)) SELECT id FROM s, comment",
 			"WITH s AS (SELECT set_config('ssmr.tenant', id::text, true) FROM tenant WHERE id = 7) SELECT id FROM s, task",
