@@ -18,7 +18,7 @@ type routineStatements struct{ s *Session }
 // Run implements calls.Runner.
 func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, demand calls.Demand) (*routine.Result, error) {
 	s := x.s
-	r := &statementRun{s: s, st: st, nonAtomic: nonAtomic, streams: st.Cursor || demand.Loop}
+	r := &statementRun{s: s, st: st, nonAtomic: nonAtomic, streams: st.Cursor || demand.Loop, effects: s.frame.Effects.Nested()}
 	streamed := false
 	defer func() {
 		s.contacted.add(r.execution)

@@ -495,7 +495,7 @@ func (r *statementRun) trackEffects(work func() error) error {
 // safely.
 func (r *statementRun) undoEffects() error {
 	s, done := r.s, r.effects
-	r.effects = sessionenv.Effects{Signalled: done.Signalled}
+	r.effects = done.Restarted()
 	if done.Unlocked != nil { // another session may have held the lock in the meantime
 		return pgerror.New(pgerror.SerializationFailure, "cannot restart a statement that has released an advisory lock").
 			WithDetail("The statement did not change any rows.")

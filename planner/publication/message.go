@@ -2,6 +2,7 @@ package publication
 
 import (
 	"context"
+	"crypto/sha256"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -33,8 +34,11 @@ func (s *Session) Emit(ctx context.Context, transactional bool, prefix, content 
 		return 0, err
 	}
 	opts := txn.Options{Isolation: txn.ReadCommitted, Database: s.Catalog.Database, Memory: s.Conn.Memory}
-	at, err := s.Executor.Transactions().EmitAlone(ctx, opts, prefix, content)
-	return End(at), err
+	position, err := s.Frame.Effects.EmitOnce(sha256.Sum256(append(appendSized(nil, prefix), content...)), func() (uint64, error) {
+		at, err := s.Executor.Transactions().EmitAlone(ctx, opts, prefix, content)
+		return uint64(End(at)), err
+	})
+	return LSN(position), err
 }
 
 // tenantSettings holds the inputs of bind.TenantGroup.

@@ -2,6 +2,7 @@ package sessionenv
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"maps"
 
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
@@ -27,6 +28,52 @@ type Effects struct {
 	// does not send them again.
 	Signalled map[SentSignal]bool
 	Cursors   CursorEffects
+	// emitted holds the non-transactional messages of this attempt. They cannot be undone either, so sentEarlier has the positions
+	// of those of earlier attempts that this one has not repeated yet. The statements of routines share it.
+	emitted     []emittedMessage
+	sentEarlier map[MessageDigest][]uint64
+}
+
+// MessageDigest identifies the prefix and the content of a logical decoding message.
+type MessageDigest [sha256.Size]byte
+
+type emittedMessage struct {
+	digest   MessageDigest
+	position uint64
+}
+
+// EmitOnce returns the position of a non-transactional message. It calls send, unless an earlier attempt has sent the message.
+func (e *Effects) EmitOnce(digest MessageDigest, send func() (position uint64, _ error)) (position uint64, err error) {
+	if e == nil {
+		return send()
+	}
+	if earlier := e.sentEarlier[digest]; len(earlier) > 0 {
+		position, e.sentEarlier[digest] = earlier[0], earlier[1:]
+	} else if position, err = send(); err != nil {
+		return 0, err
+	}
+	e.emitted = append(e.emitted, emittedMessage{digest, position})
+	return position, nil
+}
+
+// Restarted returns the initial effects of the statement's next attempt.
+func (e *Effects) Restarted() Effects {
+	next := Effects{Signalled: e.Signalled, sentEarlier: e.sentEarlier}
+	if next.sentEarlier == nil && e.emitted != nil {
+		next.sentEarlier = make(map[MessageDigest][]uint64)
+	}
+	for _, m := range e.emitted {
+		next.sentEarlier[m.digest] = append(next.sentEarlier[m.digest], m.position)
+	}
+	return next
+}
+
+// Nested returns the initial effects of a statement that one of e's routines runs.
+func (e *Effects) Nested() Effects {
+	if e == nil {
+		return Effects{}
+	}
+	return Effects{sentEarlier: e.sentEarlier}
 }
 
 // SentSignal is a call of pg_cancel_backend or, if End is true, of pg_terminate_backend.
@@ -110,6 +157,7 @@ func (e *Effects) Merge(inner *Effects) {
 		}
 	}
 	e.NoteCursors(inner.Cursors)
+	e.emitted = append(e.emitted, inner.emitted...)
 	if inner.Notified {
 		e.Notify(inner.Events, inner.Steps)
 	}

@@ -33,7 +33,7 @@ func TestPublications(t *testing.T) {
 		{"positions", testPositions}, {"batches", testPositionsInBatches}, {"outbox", testOrder}, {"emitted", testEmittedMessages},
 		{"steps", testStatementOrder}, {"concurrent", testConcurrentPublication}, {"repeated", testRepeatedWork}, {"large", testLargeRows},
 		{"chain", testLongChain}, {"bookings", testManyBookings}, {"tools", testTools}, {"consumers", testConsumers},
-		{"nested", testPublicationWithinWrite},
+		{"nested", testPublicationWithinWrite}, {"restarted", testRestartedMessages},
 		{"subscription", testSubscription}, // the last one, because it stops nodes
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, s.open(t, test.name)) })

@@ -29,3 +29,30 @@ func testEmittedMessages(t *testing.T, d *databases) {
 	resumed.stop()
 	run(t, s.conn, "DROP_REPLICATION_SLOT emitted")
 }
+
+// testRestartedMessages restarts a statement after it has sent non-transactional messages, some of them from a routine.
+func testRestartedMessages(t *testing.T, d *databases) {
+	run(t, d.ssmr, `CREATE TABLE counter (id int PRIMARY KEY, n int); INSERT INTO counter VALUES (1, 0); CREATE PUBLICATION p; CREATE SEQUENCE attempts;
+		CREATE FUNCTION announce(pg_lsn) RETURNS SETOF int LANGUAGE plpgsql AS $$ BEGIN
+			PERFORM nextval('attempts'), pg_logical_emit_message(false, 'inner', '');
+			PERFORM pg_logical_emit_message(false, 'inner', '');
+			RETURN NEXT 1; END $$`)
+	run(t, d.ssmr, "SELECT pg_create_logical_replication_slot('restarted', 'pgoutput')")
+	other := connect(t, d.node(1))
+	run(t, other, "BEGIN; UPDATE counter SET n = 1")
+	result := d.ssmr.Exec(t.Context(), `MERGE INTO counter c USING announce(pg_logical_emit_message(false, 'outer', '')) e (id) ON c.id = e.id
+		WHEN MATCHED THEN UPDATE SET n = c.n + 1`)
+	awaitWaiter(t, connect(t, d.node(2)))
+	run(t, other, "COMMIT")
+	if err := result.Close(); err != nil {
+		t.Fatal(err)
+	}
+	wantRows(t, d.ssmr, "SELECT currval('attempts')", "2")
+	run(t, d.ssmr, "SELECT pg_logical_emit_message(false, 'outer', '')")
+
+	s := startStream(t, replicationConn(t, d.node(2)), "restarted", 0, "proto_version '1'", "publication_names 'p'", "messages 'true'")
+	const outer, inner = `message false outer "";`, `message false inner "";`
+	wantSameLines(t, "the messages", s.readTo(currentLSN(t, d.ssmr)), outer+" "+inner+" "+inner+" "+outer)
+	s.stop()
+	run(t, s.conn, "DROP_REPLICATION_SLOT restarted")
+}
