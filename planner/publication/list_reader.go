@@ -122,7 +122,7 @@ func (l *listReader) addEntry(ctx context.Context, seq uint64, encoded []byte) e
 		return err
 	}
 	c := rowChange{old: e.Old, new: e.New, listed: listed}
-	return l.steps.add(ctx, l.targetOf(c).relation, at, c)
+	return l.steps.add(ctx, l.targetOf(c).relation, at, c, e.Values)
 }
 
 func (l *listReader) addTruncation(ctx context.Context, at listPlace, listed *changelist.Truncation) error {

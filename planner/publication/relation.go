@@ -26,6 +26,7 @@ type relation struct {
 	identity        catalog.ReplicaIdentity
 	unique          []*globalindex.Index                  // includes the exclusion constraints
 	exclusions      map[object.OID]*globalindex.Exclusion // by constraint
+	callsRoutines   map[object.OID]bool                   // by index; change lists have its values
 
 	decoder *changelog.RowDecoder
 	// retyped has the previous types of the columns whose types the current transaction has changed. Only net effects have them.
@@ -89,7 +90,9 @@ func newRelation(t *catalog.Table, published changelist.Relation, publications [
 func (r *relation) prepareConstraints() error {
 	t := r.table
 	r.exclusions = make(map[object.OID]*globalindex.Exclusion)
+	r.callsRoutines = make(map[object.OID]bool)
 	for i := range t.Indexes {
+		r.callsRoutines[t.Indexes[i].OID] = t.Indexes[i].Routines() != nil
 		switch x := t.BareIndex(&t.Indexes[i]); {
 		case x.IsExclusion():
 			e, err := globalindex.NewExclusion(t, x)

@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -84,14 +85,17 @@ type valueUse struct {
 
 // uses returns the unique values that a change takes and releases. As in PostgreSQL, deferrable constraints are ignored, because a
 // subscriber does not check them row by row.
-func (r *relation) uses(ctx context.Context, before, after []datum.Datum) (list []valueUse) {
+func (r *relation) uses(ctx context.Context, before, after []datum.Datum, listed []changelist.IndexValue) (list []valueUse) {
+	for _, v := range listed {
+		list = append(list, valueUse{constraint: v.Index, value: v.ID, releases: v.Releases})
+	}
 	if !r.table.HiddenKey() {
 		if old, now := storageKey(r.table, before), storageKey(r.table, after); old != now {
 			list = append(list, valueUse{value: old, releases: true}, valueUse{value: now})
 		}
 	}
 	for _, x := range r.unique {
-		if x.Def.Deferrable || before != nil && after != nil && sameValues(before, after, x.Def.Reads) {
+		if x.Def.Deferrable || r.callsRoutines[x.Def.OID] || before != nil && after != nil && sameValues(before, after, x.Def.Reads) {
 			continue
 		}
 		old, now := valueUse{constraint: x.Def.OID, releases: true}, valueUse{constraint: x.Def.OID}
@@ -115,7 +119,7 @@ func storageKey(t *catalog.Table, row []datum.Datum) object.ID {
 }
 
 // add accepts an entry of a change list, and ignores it unless its kind is published.
-func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowChange) error {
+func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowChange, values []changelist.IndexValue) error {
 	if !r.publishes(c.event()) {
 		return nil
 	}
@@ -123,7 +127,7 @@ func (s *stepOrderer) add(ctx context.Context, r *relation, at listPlace, c rowC
 	if err != nil {
 		return err
 	}
-	uses := r.uses(ctx, before, after)
+	uses := r.uses(ctx, before, after, values)
 	if len(uses) == 0 {
 		return s.emit(ctx, at, inPlace, c)
 	}

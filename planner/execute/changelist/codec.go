@@ -40,8 +40,17 @@ type Entry struct {
 	// Old and New are encoded by datum.AppendRow. The row that the change lacks is empty. Old may have NULLs outside
 	// Relation.OldColumns.
 	Old, New []byte
+	Values   []IndexValue
 	// If Truncation is not nil, the other fields are zero.
 	Truncation *Truncation
+}
+
+// IndexValue is a value that a change takes or releases in a unique index. An entry has only those of the indexes that
+// call user-defined functions, which a stream cannot evaluate.
+type IndexValue struct {
+	Index    object.OID
+	Releases bool
+	ID       object.ID // of the bare index entry
 }
 
 // Truncation is a TRUNCATE.
@@ -132,7 +141,16 @@ func AppendEntry(dst []byte, e *Entry) []byte {
 		return wire.AppendBool(wire.AppendBool(dst, t.Cascade), t.RestartIdentity)
 	}
 	dst = binary.AppendUvarint(binary.AppendUvarint(append(dst, rowEntry), uint64(e.Source)), e.Step)
-	return wire.AppendBytes(wire.AppendBytes(dst, e.Old), e.New)
+	return appendValues(wire.AppendBytes(wire.AppendBytes(dst, e.Old), e.New), e.Values)
+}
+
+// appendValues appends the encoding of a list, which ends that of an entry. It is empty if the list is.
+func appendValues(dst []byte, list []IndexValue) []byte {
+	for _, v := range list {
+		dst = wire.AppendBool(binary.AppendUvarint(dst, uint64(v.Index)), v.Releases)
+		dst = wire.AppendBytes(dst, v.ID)
+	}
+	return dst
 }
 
 // DecodeEntry is the inverse of AppendEntry. The rows alias b.
@@ -143,6 +161,9 @@ func DecodeEntry(b []byte) (*Entry, error) {
 		*e = Entry{Source: int(r.Uvarint32()), Step: r.Uvarint(), Old: r.Bytes(), New: r.Bytes()}
 		if len(e.Old)+len(e.New) == 0 {
 			r.Reject("change without a row")
+		}
+		for r.Err() == nil && r.Len() > 0 {
+			e.Values = append(e.Values, IndexValue{Index: object.OID(r.Uvarint32()), Releases: r.Bool(), ID: object.ID(r.Text())})
 		}
 	case truncationEntry:
 		e.Truncation = &Truncation{Sources: readNumbers[int](&r), Tables: readNumbers[object.OID](&r), Cascade: r.Bool(), RestartIdentity: r.Bool()}

@@ -51,6 +51,9 @@ func TestFormats(t *testing.T) {
 	formattest.Binary(g, "header", sampleHeader(), formattest.Appender(AppendHeader), DecodeHeader)
 	formattest.Binary(g, "change of a row", sampleChange, formattest.Appender(AppendEntry), DecodeEntry)
 	formattest.Binary(g, "truncation", sampleTruncation, formattest.Appender(AppendEntry), DecodeEntry)
+	withValues := *sampleChange
+	withValues.Values = []IndexValue{{Index: 30, Releases: true, ID: "entry"}}
+	formattest.Binary(g, "change with index values", &withValues, formattest.Appender(AppendEntry), DecodeEntry)
 	piece := pack(t, []byte("header"), []byte("elsewhere"), []byte("entry"))[1][0]
 	g.Bytes("piece", piece)
 	g.Bytes("row of a piece", catalog.Message{Piece: true, Content: string(piece)}.Row())

@@ -1,12 +1,16 @@
 package dml
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -46,6 +50,10 @@ func errPublishedMeanwhile(t *catalog.Table) error {
 }
 
 func (wr *Writer) publishRows(ctx context.Context, t *catalog.Table, changes []constraint.RowChange) error {
+	indexes, err := indexesWithRoutines(t)
+	if err != nil {
+		return err
+	}
 	for i, row := range changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
@@ -54,11 +62,51 @@ func (wr *Writer) publishRows(ctx context.Context, t *catalog.Table, changes []c
 		if err != nil {
 			return err
 		}
+		for _, n := range indexes {
+			if c.Values, err = wr.appendIndexValues(c.Values, n, row); err != nil {
+				return err
+			}
+		}
 		if err := wr.publish(ctx, c); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// indexesWithRoutines returns the indexes whose values belong in a changelist.Entry.
+func indexesWithRoutines(t *catalog.Table) (list []*globalindex.Index, _ error) {
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		if !x.Unique || x.Deferrable || x.Routines() == nil {
+			continue
+		}
+		n, err := globalindex.New(t, t.BareIndex(x))
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, n)
+	}
+	return list, nil
+}
+
+// appendIndexValues appends the values that a change releases and takes in an index.
+func (wr *Writer) appendIndexValues(dst []changelist.IndexValue, n *globalindex.Index, c constraint.RowChange) ([]changelist.IndexValue, error) {
+	isChanged := func(column int) bool {
+		return !bytes.Equal(datum.AppendDatum(nil, c.Old[column]), datum.AppendDatum(nil, c.New[column]))
+	}
+	if c.Old != nil && c.New != nil && !slices.ContainsFunc(n.Def.Reads, isChanged) {
+		return dst, nil
+	}
+	for i, row := range [][]datum.Datum{c.Old, c.New} {
+		id, _, err := n.Entry(&wr.Env, row)
+		if err != nil {
+			return nil, err
+		} else if id != "" {
+			dst = append(dst, changelist.IndexValue{Index: n.Def.OID, Releases: i == 0, ID: id})
+		}
+	}
+	return dst, nil
 }
 
 func (wr *Writer) publish(ctx context.Context, c txn.RowChange) error {

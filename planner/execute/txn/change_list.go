@@ -60,6 +60,7 @@ type RowChange struct {
 	Table     *catalog.Table
 	Partition object.PartitionID // of the row; it receives the change
 	Old, New  []byte             // as in changelist.Entry
+	Values    []changelist.IndexValue
 }
 
 // listEntry is an encoded changelist.Entry.
@@ -222,7 +223,7 @@ func (l *ChangeList) Add(ctx context.Context, by *Statement, c RowChange) error 
 		tracked.statement = by
 		tracked.step = seq
 	}
-	return l.add(ctx, c.Partition, seq, &changelist.Entry{Source: tracked.source, Step: tracked.step, Old: c.Old, New: c.New})
+	return l.add(ctx, c.Partition, seq, &changelist.Entry{Source: tracked.source, Step: tracked.step, Old: c.Old, New: c.New, Values: c.Values})
 }
 
 // AddTruncation appends a TRUNCATE of the given tables, unless none of them is tracked. It calls Track itself.

@@ -22,7 +22,7 @@ func (l *ChangeList) export(ctx context.Context) (list []delegation.RowChange, o
 		if err != nil {
 			return err
 		}
-		if bytes += len(encoded.encoded); bytes > delegation.MaxResultBytes || e.Truncation != nil {
+		if bytes += len(encoded.encoded); bytes > delegation.MaxResultBytes || e.Truncation != nil || e.Values != nil {
 			return delegation.ErrUnsuitable
 		}
 		list = append(list, delegation.RowChange{
