@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// A loop over a query reads ahead as PostgreSQL's does, so it sees the same versions of the rows that its body changes. Neither
-// reads ahead if the routine may commit. Nor does a loop with SKIP LOCKED, because that would keep jobs from other workers.
+// A loop over a query reads ahead as PostgreSQL's does, so it sees the same versions of the rows that its body changes. As in
+// PostgreSQL, it does not if its routine may commit. Nor does a loop with SKIP LOCKED, which would keep jobs from other workers.
 const firstLoopRows, laterLoopRows = 10, 50
 
 // streamedRows is the result of a routine's cursor or loop whose statement stays open, because it locks rows or calls volatile

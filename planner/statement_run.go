@@ -216,25 +216,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if s.tx.Modes.Isolation != txnblock.LevelSerializable && execute.DependsOnIsolation(p) {
 		settings.edit().Isolation = s.tx.Isolation()
 	}
-	if r.st.IsDeclared() {
-		settings.edit().Cursor = true
-		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && p.RowLock() == nil
-	}
-	if r.rowLimit > 0 && p.ReadOnly {
-		settings.edit().HasRowLimit = true
-		if r.ownsTxn { // the portal ends with the transaction
-			settings.edit().MaxRows = r.rowLimit
-		}
-	}
-	if r.fetchesLater(p) {
-		if stage := p.FetchLockStage(); stage != nil {
-			settings.edit().Cursor = true
-			settings.edit().FetchLocks = stage
-		} else if input := p.FetchCallInput(); input != nil && (r.streams || p.Routines.MayWrite()) { // other queries are lazy anyway
-			settings.edit().Cursor = true
-			settings.edit().FetchInput = input
-		}
-	}
+	r.prepareFetches(p, &settings)
 	if r.st.Cursor {
 		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
@@ -261,12 +243,36 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if p.AltersDatabases {
 		return r.alterDatabases(ctx)
 	}
-	if r.callsOnFetch = settings.current.FetchInput != nil || p.Routines.Any() && x.WorksOnFetch(); r.callsOnFetch {
+	r.callsOnFetch = settings.current.FetchInput != nil || p.Routines.Any() && x.WorksOnFetch()
+	if r.callsOnFetch {
 		r.returnedRow = true // a restart would repeat the effects of the calls
 	} else if joined && projectsAfterLimit(p) {
 		r.result = &prefetchResult{Result: x}
 	}
 	return nil
+}
+
+// prepareFetches adapts the settings to a consumer that may not fetch all rows.
+func (r *statementRun) prepareFetches(p *plan.Plan, settings *statementSettings) {
+	if r.st.IsDeclared() {
+		settings.edit().Cursor = true
+		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && p.RowLock() == nil
+	}
+	if r.rowLimit > 0 && p.ReadOnly {
+		settings.edit().HasRowLimit = true
+		if r.ownsTxn { // the portal ends with the transaction
+			settings.edit().MaxRows = r.rowLimit
+		}
+	}
+	if r.fetchesLater(p) {
+		if stage := p.FetchLockStage(); stage != nil {
+			settings.edit().Cursor = true
+			settings.edit().FetchLocks = stage
+		} else if input := p.FetchCallInput(); input != nil && (r.streams || p.Routines.MayWrite()) { // other queries are lazy anyway
+			settings.edit().Cursor = true
+			settings.edit().FetchInput = input
+		}
+	}
 }
 
 // fetchesLater reports whether the consumer may fetch only some rows, and fetches them before the transaction commits.
