@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/planner/portals"
 	"github.com/ssmr/ssmr/planner/prepared"
 	"github.com/ssmr/ssmr/planner/routine"
-	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 // routineStatements runs the statements of routines. It implements calls.Runner.
@@ -53,7 +52,7 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 // passEffects hands the side effects so far to the calling statement, which undoes them if it is restarted.
 func (r *statementRun) passEffects() {
 	r.s.frame.Effects.Merge(&r.effects)
-	r.effects = sessionenv.Effects{}
+	r.effects = r.s.frame.Effects.Nested()
 }
 
 // bufferForRoutine runs the statement to its end and returns its rows. If maxRows is positive, a query ends after that many rows.
