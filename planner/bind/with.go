@@ -59,6 +59,7 @@ type withQuery struct {
 	selfReferenced  bool // the recursive term has already referenced the query
 	// readsWorkingTable is true if the query is part of another query's recursive term, and has its self-reference.
 	readsWorkingTable bool
+	subqueries        int // the number of the statement's subqueries when the query was bound
 	nestingDepth      int // depth of its expressions; see Budget.checkNesting
 }
 
@@ -148,6 +149,7 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 	outside := slices.DeleteFunc(b.varying[first:], func(read *withQuery) bool { return read.number >= q.number })
 	b.varying = b.varying[:first+len(outside)]
 	q.Correlated = q.level.uses() != uses || len(outside) > 0
+	q.subqueries = b.optimizer.SubqueryCount()
 	q.Volatile = b.optimizer.IsVolatileCTE(q.CTE)
 	q.HasEffect = b.optimizer.HasEffect(q.Query) || b.optimizer.HasEffect(q.Base) || b.optimizer.HasEffect(q.Step)
 	q.readsWorkingTable = slices.ContainsFunc(outside, func(read *withQuery) bool { return read.inRecursiveTerm })
@@ -157,6 +159,17 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 func changesData(c ast.CTE) bool {
 	_, reads := c.Query.(*ast.Select)
 	return !reads
+}
+
+// countReference counts a reference to q from outside its definition. If q is inlined at several references, the optimizer could
+// turn a subquery into a join in one of them, and keep it in another. That includes the subqueries of the WITH queries that q reads.
+func (b *cteBinder) countReference(q *withQuery) {
+	q.References++
+	if q.References == 2 && (q.Hint == ast.MaterializedNever || q.Correlated) {
+		for number := range min(q.subqueries, b.optimizer.SubqueryCount()) {
+			b.optimizer.MarkSubqueryRepeated(number)
+		}
+	}
 }
 
 // bindModifyingCTE binds an INSERT, UPDATE or DELETE in a WITH clause.
@@ -411,7 +424,7 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 		b.mergeJoin.split(f, r)
 	}
 	if q.selfReferenced = q.inRecursiveTerm; !q.inRecursiveTerm {
-		q.References++
+		b.countReference(q)
 		q.Nested = q.Nested || f.scope.outer() != (&Scope{level: q.level}).outer()
 	}
 	f.hasRecursiveRef = f.hasRecursiveRef || q.inRecursiveTerm

@@ -38,3 +38,17 @@ INSERT INTO dept SELECT e.id + 20, d.name FROM emp e JOIN dept d ON d.id = e.dep
 SELECT id, dept, pay FROM emp ORDER BY 1;
 SELECT * FROM dept ORDER BY 1;
 DROP TABLE dept, emp;
+-- The references to a WITH query that is not materialized may get different plans for its subqueries.
+CREATE TABLE twice_item (id int PRIMARY KEY, kind int, flagged bool);
+CREATE TABLE twice_kind (id int PRIMARY KEY, kind int);
+CREATE INDEX ON twice_kind (kind);
+INSERT INTO twice_item SELECT g, g % 7, g % 5 = 0 FROM generate_series(1, 400) g;
+INSERT INTO twice_kind SELECT g, g % 3 FROM generate_series(1, 400) g;
+ANALYZE twice_item, twice_kind;
+WITH w AS NOT MATERIALIZED (SELECT id, kind FROM twice_item i WHERE EXISTS (SELECT FROM twice_kind k WHERE k.kind = i.kind) OR flagged)
+SELECT count(*), count((SELECT 1 FROM twice_kind WHERE EXISTS (SELECT FROM w other WHERE other.id = w.kind) ORDER BY id LIMIT 1)) FROM w;
+WITH v AS (SELECT id, kind FROM twice_item i WHERE EXISTS (SELECT FROM twice_kind k WHERE k.kind = i.kind) OR flagged), w AS NOT MATERIALIZED (TABLE v)
+SELECT count(*), count((SELECT 1 FROM twice_kind WHERE EXISTS (SELECT FROM w other WHERE other.id = w.kind) ORDER BY id LIMIT 1)) FROM w;
+WITH w AS NOT MATERIALIZED (SELECT id, kind FROM twice_item i WHERE EXISTS (SELECT FROM twice_kind k WHERE k.kind = i.kind) OR flagged)
+SELECT count(*), (SELECT count(*) FROM w WHERE id = 7) FROM w;
+DROP TABLE twice_item, twice_kind;
