@@ -128,13 +128,8 @@ func (p *Plan) HasMultipleReads() bool {
 		}
 	}
 	source, ok := p.source()
-	if _, writes := p.Root.(*ModifyRows); writes {
-		if lock := p.LockOf(source); lock != nil && lock.SkipsChanged { // it reads each row before and after the lock
-			return true
-		}
-	}
 	if !ok || p.isLinear(source) {
-		return false
+		return p.SkipsChangedRows()
 	}
 	scans := 0
 	switch p.Root.(type) {
@@ -147,7 +142,18 @@ func (p *Plan) HasMultipleReads() bool {
 			scans++
 		}
 	})
-	return scans > 1 || p.HasModifyingCTE()
+	return scans > 1 || p.HasModifyingCTE() || p.SkipsChangedRows()
+}
+
+// SkipsChangedRows reports whether the statement is a write with Lock.SkipsChanged. It reads each row in a snapshot, and again
+// under its lock.
+func (p *Plan) SkipsChangedRows() bool {
+	m, ok := p.ExecutedPlan().Root.(*ModifyRows)
+	if !ok {
+		return false
+	}
+	lock := p.ExecutedPlan().LockOf(m.Source)
+	return lock != nil && lock.SkipsChanged
 }
 
 // ReadsAfterFirstRow reports whether a query may start a new read after it has returned its first row.

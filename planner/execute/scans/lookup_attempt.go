@@ -100,7 +100,7 @@ func (sc *Scanner) attemptWithoutHintedRead() (attempt localAttempt, ok bool) {
 	}
 	_, isQuery := sc.Plan.ExecutedPlan().Root.(*plan.Query)
 	switch a, locks, filter := sc.Plan.OnlyAccess(); {
-	case a == nil:
+	case a == nil, sc.Plan.SkipsChangedRows():
 	case !locks && isQuery && a.ByHintedKey() && a.Entries.IsSingleKey():
 		return localAttempt{access: a}, true
 	case locks && (a.ByHintedKey() || a.ParentKeys != nil && !sc.Tx.ValidatesReads()):
