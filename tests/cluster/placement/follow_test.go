@@ -79,7 +79,10 @@ func testFollowScript(t *testing.T) {
 	}
 	var got strings.Builder
 	conn := harness.Connect(t, testcluster.Start(t, 1, harness.Hash, "--raft-groups", "4").Nodes[0], func(c *pgx.ConnConfig) {
-		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) { got.WriteString(describeMessage((*pgconn.PgError)(n))) }
+		c.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+			n.Message, _, _ = strings.Cut(n.Message, " as of 20") // the time of a restored state varies
+			got.WriteString(describeMessage((*pgconn.PgError)(n)))
+		}
 	})
 	backups, last := "file://"+t.TempDir(), ""
 	for line := range strings.Lines(string(want)) {
