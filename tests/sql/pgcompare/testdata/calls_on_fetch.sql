@@ -43,7 +43,7 @@ CLOSE held;
 DO $$ DECLARE r record; BEGIN FOR r IN SELECT take(id) FROM chore LOOP EXIT; END LOOP; END $$;
 SELECT taken();
 CREATE FUNCTION take_first() RETURNS void LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN FOR r IN SELECT take(id) FROM chore LOOP EXIT; END LOOP; END $$;
-SELECT take_first();
+DO $$ BEGIN PERFORM take_first(); END $$;
 SELECT taken();
 DO $$ DECLARE r record; BEGIN FOR r IN SELECT take(id) FROM chore LOOP COMMIT; EXIT; END LOOP; END $$;
 SELECT taken();
