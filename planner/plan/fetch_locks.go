@@ -12,33 +12,60 @@ import (
 // A query with LIMIT is excluded, because it asks for a batch. So is a join that waits for its locks: it restarts if a row
 // has changed, which is impossible once a row has been fetched.
 func (p *Plan) FetchLockStage() Stage {
-	q, ok := p.Root.(*Query)
-	if !ok || p.HasModifyingCTE() {
+	steps, source := p.fetchSteps()
+	if slices.ContainsFunc(steps, func(s rowStep) bool { return s.dropsRows }) {
 		return nil
 	}
-	for stage := q.Stage; ; {
-		switch s := stage.(type) {
-		case *TrimColumns:
-			stage = s.Input
-			continue
-		case *Project:
-			if stage = s.Input; !slices.ContainsFunc(s.Exprs, readsSnapshot) {
-				continue
-			}
-		case *Scan:
-			if canLockOnFetch(s) {
-				return s
-			}
-		case *Sort:
-			if scan, ok := s.Input.(*Scan); ok && canLockOnFetch(scan) {
-				return s
-			}
-		case *LockRows:
-			if s.Limit == nil && s.SkipsLocked() {
-				return s
-			}
+	switch s := source.(type) {
+	case *Scan:
+		if canLockOnFetch(s) {
+			return s
 		}
-		return nil
+	case *Sort:
+		if scan, ok := s.Input.(*Scan); ok && canLockOnFetch(scan) {
+			return s
+		}
+	case *LockRows:
+		if s.Limit == nil && s.SkipsLocked() {
+			return s
+		}
+	}
+	return nil
+}
+
+// rowStep describes a stage that passes on each input row before it reads the next one.
+type rowStep struct {
+	input     Stage
+	exprs     []expr.Expr // evaluated for each row
+	dropsRows bool
+}
+
+// rowStepOf returns false if s is another kind of stage.
+func rowStepOf(s Stage) (rowStep, bool) {
+	switch s := s.(type) {
+	case *TrimColumns:
+		return rowStep{input: s.Input}, true
+	case *Project:
+		return rowStep{input: s.Input, exprs: s.Exprs}, true
+	case *Filter:
+		return rowStep{input: s.Input, exprs: []expr.Expr{s.Cond}, dropsRows: true}, !s.OneTime
+	}
+	return rowStep{}, false
+}
+
+// fetchSteps returns the topmost stages of a query, as far as they can run while its rows are fetched, and the stage below
+// them. Both are nil if the plan is not a query, or has a data-modifying CTE.
+func (p *Plan) fetchSteps() (steps []rowStep, source Stage) {
+	q, ok := p.Root.(*Query)
+	if !ok || p.HasModifyingCTE() {
+		return nil, nil
+	}
+	for source = q.Stage; ; {
+		step, ok := rowStepOf(source)
+		if !ok || slices.ContainsFunc(step.exprs, readsSnapshot) {
+			return steps, source
+		}
+		steps, source = append(steps, step), step.input
 	}
 }
 
@@ -52,34 +79,17 @@ func canLockOnFetch(s *Scan) bool {
 // volatile functions as the rows are fetched. Those stages read nothing that the transaction could change in between. It returns
 // nil if the query has no such calls.
 func (p *Plan) FetchCallInput() (input Stage) {
-	q, ok := p.Root.(*Query)
-	if !ok || p.HasModifyingCTE() || p.LocksRows || p.RowLock() != nil {
+	if p.LocksRows || p.RowLock() != nil {
 		return nil
 	}
-	for stage := q.Stage; ; {
-		var exprs []expr.Expr
-		switch s := stage.(type) {
-		case *TrimColumns:
-			stage = s.Input
-		case *Project:
-			stage, exprs = s.Input, s.Exprs
-		case *Filter:
-			if stage, exprs = s.Input, []expr.Expr{s.Cond}; s.OneTime {
-				return input
-			}
-		case *Values:
-			if len(s.Rows) <= 1 && input == stage { // there are no further rows to spare
-				return nil
-			}
-			return input
-		default:
-			return input
-		}
-		if slices.ContainsFunc(exprs, readsSnapshot) {
-			return input
-		}
-		if slices.ContainsFunc(exprs, expr.HasVolatileSessionCall) {
-			input = stage
+	steps, source := p.fetchSteps()
+	for _, s := range steps {
+		if slices.ContainsFunc(s.exprs, expr.HasVolatileSessionCall) {
+			input = s.input
 		}
 	}
+	if v, ok := source.(*Values); ok && len(v.Rows) <= 1 && input == source { // there are no further rows to spare
+		return nil
+	}
+	return input
 }

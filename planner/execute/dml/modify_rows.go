@@ -23,16 +23,17 @@ import (
 // whether the query's result has changed by the time the rows are written.
 func (wr *Writer) modifyRows(ctx context.Context, m *plan.ModifyRows) error {
 	return wr.withTriggers(ctx, m.Table, plan.TriggerEventOf(m.Kind), m.Assigned, func(triggers *trigger.Write) error {
-		if wr.writesRowByRow(ctx) {
+		rowByRow := wr.writesRowByRow(ctx)
+		if rowByRow {
 			wr.Scanner.WriteRowByRow()
 		}
 		if m.Table.IsView() {
 			return wr.modifyView(ctx, m, triggers)
 		}
 		if m.Subtables != nil {
-			return wr.modifySubtables(ctx, m, triggers)
+			return wr.modifySubtables(ctx, m, triggers, rowByRow)
 		}
-		found := &rowsToModify{wr: wr, m: m, seen: map[object.ID]struct{}{}, triggers: triggers, sink: afterRowSink(triggers)}
+		found := &rowsToModify{wr: wr, m: m, seen: map[object.ID]struct{}{}, triggers: triggers, sink: afterRowSink(triggers), rowByRow: rowByRow}
 		return found.execute(ctx, func(fn func([]datum.Datum) error) error { return wr.eachRow(ctx, m.Source, fn) })
 	})
 }
@@ -46,7 +47,7 @@ func (found *rowsToModify) execute(ctx context.Context, eachRow func(func([]datu
 			found.show()
 		}
 	}()
-	if found.rowByRow = wr.writesRowByRow(ctx); found.rowByRow {
+	if found.rowByRow {
 		add = found.addAndWrite
 	}
 	if err := eachRow(func(row []datum.Datum) error { return add(ctx, row) }); err != nil {

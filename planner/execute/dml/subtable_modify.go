@@ -29,6 +29,8 @@ type subtableModify struct {
 	// moving holds the Source rows that must move to another subtable, with the values that triggers have given them. It is nil
 	// if there are none.
 	moving *operator.Buffer
+
+	rowByRow bool // see Writer.writesRowByRow
 }
 
 type subtableWriteID struct {
@@ -46,11 +48,11 @@ type subtableWrite struct {
 
 // modifySubtables finds and locks all rows before it writes any, so that no trigger fires before a restart. The
 // exception is a statement whose functions must see the rows that it has written.
-func (wr *Writer) modifySubtables(ctx context.Context, m *plan.ModifyRows, named *trigger.Write) error {
+func (wr *Writer) modifySubtables(ctx context.Context, m *plan.ModifyRows, named *trigger.Write, rowByRow bool) error {
 	defer wr.hideOwnWrites()()
-	s := &subtableModify{wr: wr, m: m, named: named, writes: make(map[subtableWriteID]*subtableWrite)}
+	s := &subtableModify{wr: wr, m: m, named: named, writes: make(map[subtableWriteID]*subtableWrite), rowByRow: rowByRow}
 	var err error
-	if s.source, err = wr.Run.Open(m.Source); err == nil && !wr.writesRowByRow(ctx) {
+	if s.source, err = wr.Run.Open(m.Source); err == nil && !rowByRow {
 		s.source, err = wr.Run.Materialize(ctx, s.source)
 	}
 	if err != nil {
@@ -119,7 +121,7 @@ func (w *subtableWrite) rowFor(source []datum.Datum, set []int) []datum.Datum {
 }
 
 func (s *subtableModify) newRows(w *subtableWrite) *rowsToModify {
-	return &rowsToModify{wr: s.wr, m: w.m, seen: map[object.ID]struct{}{}, triggers: w.triggers, sink: afterRowSink(w.triggers)}
+	return &rowsToModify{wr: s.wr, m: w.m, seen: map[object.ID]struct{}{}, triggers: w.triggers, sink: afterRowSink(w.triggers), rowByRow: s.rowByRow}
 }
 
 // writeRun writes the next row of the source, and the following ones that are in the same table.
