@@ -22,6 +22,9 @@ import (
 type Writer interface {
 	// WriteEntries creates or deletes index entries. ids is sorted. values has the entries to create.
 	WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error
+	// FireEarlyTriggers fires the AFTER triggers that precede the foreign keys of the latest writes. referenced is true if a key
+	// references one of their tables.
+	FireEarlyTriggers(ctx context.Context, referenced bool) error
 	// ApplyAction executes a referential action.
 	ApplyAction(ctx context.Context, s *Step, a *Action) error
 	// Regroup moves the rows of a following table that match a condition into the placement groups of their parents.
@@ -172,6 +175,9 @@ func (ce *Enforcer) enforceForeignKeys(ctx context.Context) error {
 	strays := regrouper{ce: ce}
 	for ce.unchecked.Len() > 0 {
 		level := ce.unchecked.take()
+		if err := ce.writer.FireEarlyTriggers(ctx, level.hasReferrers); err != nil {
+			return err
+		}
 		if err := ce.enforceReferrers(ctx, level); err != nil {
 			return err
 		}

@@ -83,6 +83,16 @@ func (cw constraintWrites) open(ctx context.Context, s *constraint.Step) *Writer
 	return sub
 }
 
+func (cw constraintWrites) FireEarlyTriggers(ctx context.Context, referenced bool) error {
+	wr := cw.wr
+	if wr.triggers == nil {
+		return nil
+	}
+	wr.Tx.Deferred.BeginRegrouping() // a child cannot be found through a parent that is gone
+	defer wr.Tx.Deferred.EndRegrouping()
+	return wr.triggers.BeforeForeignKeys(ctx, referenced)
+}
+
 func (cw constraintWrites) ApplyAction(ctx context.Context, s *constraint.Step, a *constraint.Action) error {
 	sub := cw.open(ctx, s)
 	defer sub.Close()

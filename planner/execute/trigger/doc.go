@@ -8,6 +8,7 @@
 //	keep, err := w.BeforeRow(ctx, old, new)                      // for each row; may change new
 //	err = w.AfterRow(ctx, old, new)                              // for each row that was written; only queues
 //	err = w.End(ctx)                                             // queues the AFTER STATEMENT triggers
+//	err = s.BeforeForeignKeys(ctx, referenced)                   // before each level of checks and actions
 //	err = s.Fire(ctx)                                            // after the foreign keys have been enforced
 //
 // Rows have one value for each of catalog.Table.Columns. Trigger functions see only the visible columns.

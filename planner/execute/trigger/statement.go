@@ -41,6 +41,7 @@ type Statement struct {
 	store     *queue.Store
 	events    *queue.Queue[*Event]
 	reordered int // the number of events to which StatementTriggersLast applies
+	keys      keyProgress
 }
 
 type targetKey struct {
@@ -111,9 +112,12 @@ func (s *Statement) Fire(ctx context.Context) error {
 	}
 	defer s.events.Clear()
 	var ready []*Event // statement triggers that wait for the end of the reordered events
+	progress, index := s.keys, -1
+	s.keys = keyProgress{}
 	return s.events.Each(ctx, func(ev *Event) error {
+		index++
 		if ev.Trigger.Row {
-			if err := s.fire(ctx, ev); err != nil {
+			if err := s.fireOnce(ctx, &progress, ev, index); err != nil {
 				return err
 			}
 		} else if ev.number == ev.write.target.ends {

@@ -221,7 +221,7 @@ func (w *Write) enqueue(ctx context.Context, triggers []boundTrigger, rows *rowI
 		ev, err := w.event(g, rows)
 		if ev != nil {
 			ev.number = w.target.ends
-			err = w.statement.events.Add(ctx, ev)
+			err = w.statement.add(ctx, ev)
 		}
 		if err != nil {
 			return err
