@@ -3,6 +3,7 @@ package scans
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -51,31 +52,21 @@ type fetchLocker struct {
 	search *scanRows     // nil if the objects are addressed by key
 	found  operator.Rows // the rows of search, in the order of the result
 	next   lockCandidate // has an empty id after the last one
+	rekeys *rekeyWatch   // nil if no row can be lost to a change of its key
 }
 
 // openFetchLocker starts the search. Reading its first row fixes the state that it sees.
-func (r *lockingScan) openFetchLocker(ctx context.Context) (err error) {
+func (r *lockingScan) openFetchLocker(ctx context.Context) error {
 	if err := r.tx.CheckWritable(r.s.Table, "SELECT FOR UPDATE"); err != nil {
 		return err
 	}
 	f := &fetchLocker{scan: r}
 	if r.objects.Spans != nil {
-		if f.found, f.search, err = r.open(r.find, searchLimit{rows: -1}); err != nil {
+		if err := f.find(ctx); err != nil {
 			return err
 		}
-		if sort := r.sc.sortBeforeLocks(); sort != nil {
-			r.sc.Run.SortedBySource = sort
-			if r.s.Order == nil {
-				f.found = r.sc.Run.Sort(f.found, sort.Order, -1)
-			}
-		} else if order := r.s.TableOrder; order != nil {
-			f.found = r.sc.Run.SortFirst(f.found, order.Keys, plan.TableOrderRows)
-		}
-		if !r.s.Lock.SkipsLocked() { // all rows will probably be fetched, and an open read would not survive a failover
-			if f.found, err = r.sc.Run.Materialize(ctx, f.found); err != nil {
-				f.search.Close()
-				return err
-			}
+		if r.s.Lock.Wait == command.LockWaits && !r.tx.RepeatableRead() {
+			f.rekeys = &rekeyWatch{returned: r.sc.Run.NewBuffer()}
 		}
 	}
 	r.rows = f
@@ -85,6 +76,31 @@ func (r *lockingScan) openFetchLocker(ctx context.Context) (err error) {
 		r.Close()
 		return err
 	}
+	return nil
+}
+
+// find starts a search, and sets f.search and f.found unless it fails.
+func (f *fetchLocker) find(ctx context.Context) error {
+	r := f.scan
+	found, search, err := r.open(r.find, searchLimit{rows: -1})
+	if err != nil {
+		return err
+	}
+	if sort := r.sc.sortBeforeLocks(); sort != nil {
+		r.sc.Run.SortedBySource = sort
+		if r.s.Order == nil {
+			found = r.sc.Run.Sort(found, sort.Order, -1)
+		}
+	} else if order := r.s.TableOrder; order != nil {
+		found = r.sc.Run.SortFirst(found, order.Keys, plan.TableOrderRows)
+	}
+	if !r.s.Lock.SkipsLocked() { // all rows will probably be fetched, and an open read would not survive a failover
+		if found, err = r.sc.Run.Materialize(ctx, found); err != nil {
+			search.Close()
+			return err
+		}
+	}
+	f.found, f.search = found, search
 	return nil
 }
 
@@ -98,23 +114,37 @@ func (f *fetchLocker) advance(ctx context.Context) error {
 		}
 		return nil
 	}
-	row, ok, err := f.found.Next(ctx)
-	if err != nil {
-		return r.searchError(ctx, f.search, err)
+	for {
+		row, ok, err := f.found.Next(ctx)
+		if err != nil {
+			return r.searchError(ctx, f.search, err)
+		}
+		if !ok {
+			return nil
+		}
+		c, err := r.candidate(row)
+		if err != nil || !f.rekeys.hasReturned(c.id) {
+			f.next = c
+			return err
+		}
 	}
-	if ok {
-		f.next, err = r.candidate(row)
-	}
-	return err
 }
 
 // Next implements operator.Rows.
 func (f *fetchLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
-		if row, ok, err := f.scan.result.batch.Next(ctx); ok || f.next.id == "" {
+		row, ok, err := f.scan.result.batch.Next(ctx)
+		switch {
+		case ok || err != nil:
 			return row, ok, err
+		case f.next.id != "":
+			err = f.lockBatch(ctx)
+		case f.rekeys.hasLostRow():
+			err = f.searchAgain(ctx)
+		default:
+			return nil, false, nil
 		}
-		if err := f.lockBatch(ctx); err != nil {
+		if err != nil {
 			return nil, false, err
 		}
 	}
@@ -135,7 +165,7 @@ func (f *fetchLocker) lockBatch(ctx context.Context) error {
 	}
 	r.tx.Locks.RelyOn(r.s.Lock)
 	r.since = r.tx.Locks.Count()
-	if err := r.lockCandidates(ctx, list); err != nil {
+	if err := f.rekeys.lock(ctx, r, list); err != nil {
 		return err
 	}
 	return r.trimLocks(ctx)
@@ -146,6 +176,9 @@ func (f *fetchLocker) Close() {
 	if f.search != nil {
 		f.found.Close()
 		f.search.Close()
+	}
+	if f.rekeys != nil {
+		f.rekeys.returned.Close()
 	}
 }
 

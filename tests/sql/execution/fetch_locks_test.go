@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
 
@@ -119,6 +120,32 @@ func TestFetchRechecksRows(t *testing.T) {
 		worker.exec("UPDATE job SET due = 0 WHERE CURRENT OF c; UPDATE job SET due = 0 WHERE id = 5; INSERT INTO job VALUES (9, 1, 'new', 9)")
 		worker.want("FETCH ALL c", "6 6,7 7")
 		worker.exec("COMMIT")
+	})
+}
+
+func TestFetchFindsRekeyedRows(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		worker.exec(`CREATE FUNCTION visit() RETURNS SETOF int LANGUAGE plpgsql AS $$ DECLARE j job; BEGIN
+			FOR j IN SELECT * FROM job WHERE kind = 1 FOR UPDATE LOOP RETURN NEXT j.due; END LOOP; END $$`)
+		for _, test := range []struct{ change, query, want string }{
+			{"UPDATE job SET id = 500 WHERE id = 2", "DECLARE c CURSOR FOR SELECT due FROM job WHERE due < 4 ORDER BY due FOR UPDATE; FETCH ALL c", "1,3,2"},
+			{"UPDATE job SET id = id + 1000 WHERE id > 5", "SELECT count(*), sum(v) FROM visit() v", "200 20100"},
+			{"UPDATE job SET id = id + 1", "SELECT count(*), sum(v) FROM visit() v", "200 20100"},
+			{"DELETE FROM job WHERE due = 100", "SELECT count(*), sum(v) FROM visit() v", "199 20000"},
+		} {
+			other.exec("BEGIN; " + test.change)
+			fetched := make(chan string)
+			go func() {
+				got, _ := worker.query("BEGIN; " + test.query)
+				fetched <- got
+			}()
+			time.Sleep(time.Second)
+			other.exec("COMMIT")
+			if got := <-fetched; got != test.want {
+				worker.Errorf("%s returned %q after waiting for %s, want %q", test.query, got, test.change, test.want)
+			}
+			worker.exec("COMMIT")
+		}
 	})
 }
 
