@@ -69,6 +69,24 @@ func (p *Plan) fetchSteps() (steps []rowStep, source Stage) {
 	}
 }
 
+// StreamedCalls returns the routine calls that s makes for a row only when that row is requested. It may omit some.
+func (p *Plan) StreamedCalls(s Stage) (calls []*expr.RoutineCall) {
+	for {
+		if shared, ok := s.(*SharedScan); ok {
+			s = p.Shared[shared.Number]
+			continue
+		}
+		step, ok := rowStepOf(s)
+		if !ok {
+			return calls
+		}
+		for _, x := range step.exprs {
+			calls = append(calls, expr.Routines(x)...)
+		}
+		s = step.input
+	}
+}
+
 func readsSnapshot(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasStableRoutine(x) }
 
 func canLockOnFetch(s *Scan) bool {

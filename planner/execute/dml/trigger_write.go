@@ -42,6 +42,7 @@ func (wr *Writer) beginMerge(ctx context.Context) error {
 	if !wr.mergesWithTriggers() {
 		return nil
 	}
+	wr.guardMergeCalls()
 	for _, operation := range []catalog.TriggerEvents{catalog.InsertEvent, catalog.UpdateEvent, catalog.DeleteEvent} {
 		for _, s := range wr.Plan.Shared {
 			action, ok := s.(*plan.ModifyingCTE)

@@ -10,6 +10,7 @@ import (
 // materializedCTE is a query that several stages read. It runs only as far as its furthest reader has advanced, and
 // its rows are kept until the execution ends, or the plan.WithScope that lists it.
 type materializedCTE struct {
+	stage  plan.Stage
 	input  Rows  // nil once exhausted
 	err    error // the failure of input, which each reader gets after the stored rows
 	rows   rowStore
@@ -33,7 +34,7 @@ func (r *Runtime) openShared(s *plan.SharedScan) (Rows, error) {
 		if err != nil {
 			return nil, err
 		}
-		of = &materializedCTE{input: input, memory: r.Memory("WITH")}
+		of = &materializedCTE{stage: r.Plan.Shared[s.Number], input: input, memory: r.Memory("WITH")}
 		of.rows = r.newRowStore(&of.memory)
 		r.shared[s.Number] = of
 	}
@@ -56,7 +57,11 @@ func (r *cteScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	of := r.of
 	if r.at == of.rows.count {
-		if ok, err := of.fetch(ctx); !ok {
+		outer := r.run.Computing
+		r.run.Computing = of.stage
+		ok, err := of.fetch(ctx)
+		r.run.Computing = outer
+		if !ok {
 			return nil, false, err
 		}
 	}

@@ -41,6 +41,8 @@ type Runtime struct {
 	SortedBySource *plan.Sort
 	// Stored, if not nil, is a stage whose rows are all computed when it is opened.
 	Stored plan.Stage
+	// Computing is the innermost stage of Plan.Shared that is computing a row, or nil.
+	Computing plan.Stage
 	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
 	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 

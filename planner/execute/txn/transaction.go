@@ -110,6 +110,7 @@ type Transaction struct {
 	Schema      SchemaChanges
 	Separations Separations
 
+	observer  func(*plan.Plan) // see ObserveStatements
 	changed   changeCounts
 	messages  uint64                 // see nextMessageKey
 	revision  object.Revision        // see ChooseRevision
@@ -206,6 +207,18 @@ func (t *Transaction) SetReadOnly(on bool) {
 	}
 }
 
+// ObserveStatements passes the plan of each statement that begins to observe, until stop is called. Calls can nest.
+func (t *Transaction) ObserveStatements(observe func(*plan.Plan)) (stop func()) {
+	outer := t.observer
+	t.observer = func(p *plan.Plan) {
+		observe(p)
+		if outer != nil {
+			outer(p)
+		}
+	}
+	return func() { t.observer = outer }
+}
+
 // BeginStatement prepares the transaction for a statement. It locks the statement's tables, takes the
 // transaction's snapshot if that is due, and sends partitions the descriptors that the transaction has changed.
 func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTimeout time.Duration) error {
@@ -223,6 +236,9 @@ func (t *Transaction) BeginStatement(ctx context.Context, p *plan.Plan, lockTime
 	}
 	t.Reads.catalogVersion = t.mgr.deps.Catalog.Catalog().Version
 	t.Locks.BeginStatement(lockTimeout)
+	if t.observer != nil {
+		t.observer(p)
+	}
 	for _, table := range p.Tables {
 		if !t.state.Set.CanUseTable(table, catalog.ReadAccess) {
 			return t.state.Fail(txnstate.ErrTableChanged(table.Name))
