@@ -49,6 +49,7 @@ type CatalogTxn struct {
 	bytes     int64
 
 	sequences map[object.OID]catalog.SequencePosition // see ownSequence
+	continued []continuedSequence
 	decision  object.TableID
 	fences    []*catalog.Table // see TakeFences
 }

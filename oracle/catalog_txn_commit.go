@@ -48,6 +48,9 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		}
 		d.decision = object.TableID(d.next.OID)
 	}
+	if err := d.checkContinuedSequences(ctx); err != nil {
+		return nil, err
+	}
 	for range maxPrepares {
 		now, err := d.replayed()
 		if err != nil {

@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -54,8 +55,16 @@ func (d *CatalogTxn) ChangeSchema(ctx context.Context, change catalog.SchemaChan
 
 // ChangeDefinitions atomically creates and replaces definitions, such as sequences and types.
 func (d *CatalogTxn) ChangeDefinitions(ctx context.Context, change catalog.DefinitionChange) error {
-	_, err := d.change(ctx, &state.SchemaRequest{Definitions: &change})
-	return err
+	change.Set = slices.Clone(change.Set)
+	continued, err := d.detachSequences(ctx, change.Set)
+	if err != nil {
+		return err
+	}
+	if _, err := d.change(ctx, &state.SchemaRequest{Definitions: &change}); err != nil {
+		return err
+	}
+	d.continueSequences(continued)
+	return nil
 }
 
 // ChangeEntries atomically replaces catalog entries (owners, privileges and comments).

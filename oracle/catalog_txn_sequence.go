@@ -2,14 +2,15 @@ package oracle
 
 import (
 	"context"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
-// A sequence that a catalog transaction has created or restarted is private: no other transaction takes values from
-// it. The transaction tracks its position locally, keyed by catalog.Sequence.State.
+// A sequence that a catalog transaction has created, restarted or given other values is private: no other transaction takes
+// values from it. The transaction tracks its position locally, keyed by catalog.Sequence.State.
 
 // ownSequence returns the definition of a sequence if it is private to the transaction, and nil otherwise.
 func (d *CatalogTxn) ownSequence(id object.OID) *catalog.Definition {
@@ -74,6 +75,66 @@ func (d *CatalogTxn) RestartSequence(ctx context.Context, id object.OID, to cata
 		return d.c.RestartSequence(ctx, id, to)
 	}
 	d.setSequence(seq.Sequence.State, to)
+	return nil
+}
+
+// continuedSequence is a sequence that keeps its position under a new catalog.Sequence.State. As in PostgreSQL, the
+// transaction then takes values with the new parameters, and a rollback restores the position together with the old ones.
+type continuedSequence struct {
+	id        object.OID
+	at        catalog.SequencePosition
+	published bool // at was read from the oracle
+}
+
+// detachSequences requests a new state for those sequences in set whose values change, and returns their positions. The
+// caller has locked them.
+func (d *CatalogTxn) detachSequences(ctx context.Context, set []catalog.Definition) (list []continuedSequence, _ error) {
+	for i, next := range set {
+		old := d.Catalog().Definitions.Get(next.OID)
+		if next.Sequence == nil || old == nil || old.Sequence.State != next.Sequence.State || old.Sequence.SameValues(next.Sequence) {
+			continue
+		}
+		at, err := d.SequencePosition(ctx, next.OID)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, continuedSequence{id: next.OID, at: at, published: d.ownSequence(next.OID) == nil})
+		detached := *next.Sequence
+		detached.State = 0
+		set[i].Sequence = &detached
+	}
+	return list, nil
+}
+
+// continueSequences sets the positions of the result of detachSequences, after the change has been applied.
+func (d *CatalogTxn) continueSequences(list []continuedSequence) {
+	for _, c := range list {
+		if seq := d.ownSequence(c.id); seq != nil {
+			d.setSequence(seq.Sequence.State, c.at)
+		}
+		if c.published { // an earlier entry belongs to a change that was undone
+			d.continued = append(slices.DeleteFunc(d.continued, func(o continuedSequence) bool { return o.id == c.id }), c)
+		}
+	}
+}
+
+// checkContinuedSequences fails if a sequence has advanced since its position was copied, because the copy would repeat those
+// values. A node that cannot be reached does not honor the lock.
+func (d *CatalogTxn) checkContinuedSequences(ctx context.Context) error {
+	for _, c := range d.continued {
+		if d.ownSequence(c.id) == nil {
+			continue
+		}
+		now, err := d.c.SequencePosition(ctx, c.id)
+		if err != nil {
+			return err
+		}
+		public := d.published.Definitions.Get(c.id)
+		movedOn := now.Last != c.at.Last && public != nil && (now.Last > c.at.Last) == (public.Sequence.Increment > 0)
+		if movedOn || now.Called && !c.at.Called {
+			return errConcurrentSchemaChange()
+		}
+	}
 	return nil
 }
 
