@@ -32,7 +32,7 @@ func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonA
 	result := &routine.Result{}
 	var err error
 	if streamed = r.worksOnFetch(); streamed {
-		result.Rows = s.streamRows(r, demand.Loop)
+		result.Rows = s.streamRows(r, demand)
 	} else if result.Rows, err = r.bufferForRoutine(ctx, demand.MaxRows); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/calls"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -31,10 +32,10 @@ func borrowsVariables(p *plan.Plan) bool {
 }
 
 // streamRows takes over a statement that has started.
-func (s *Session) streamRows(r *statementRun, loop bool) *streamedRows {
+func (s *Session) streamRows(r *statementRun, demand calls.Demand) *streamedRows {
 	r.returnedRow = true // a restart would read the routine's variables again
-	rows := &streamedRows{run: r, pinned: loop}
-	if loop && !r.nonAtomic && !r.plan.RowLock().SkipsLocked() && !r.plan.LocksRows {
+	rows := &streamedRows{run: r, pinned: demand.Loop}
+	if demand.ReadsAhead && !r.plan.RowLock().SkipsLocked() && !r.plan.LocksRows {
 		rows.batchRows = firstLoopRows
 	}
 	s.streams = append(s.streams, rows)

@@ -7,7 +7,9 @@ import (
 	"math"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -25,6 +27,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/portals"
 	"github.com/ssmr/ssmr/planner/prepared"
+	"github.com/ssmr/ssmr/planner/routine"
 	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/txnblock"
 )
@@ -216,7 +219,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 	if s.tx.Modes.Isolation != txnblock.LevelSerializable && execute.DependsOnIsolation(p) {
 		settings.edit().Isolation = s.tx.Isolation()
 	}
-	r.prepareFetches(p, &settings)
+	r.prepareFetches(ctx, p, &settings)
 	if r.st.Cursor {
 		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
@@ -253,7 +256,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 }
 
 // prepareFetches adapts the settings to a consumer that may not fetch all rows.
-func (r *statementRun) prepareFetches(p *plan.Plan, settings *statementSettings) {
+func (r *statementRun) prepareFetches(ctx context.Context, p *plan.Plan, settings *statementSettings) {
 	if r.st.IsDeclared() {
 		settings.edit().Cursor = true
 		settings.edit().SnapshotAtStart = len(p.Tables) > 0 && p.ReadsAfterFirstRow() && p.RowLock() == nil
@@ -265,10 +268,15 @@ func (r *statementRun) prepareFetches(p *plan.Plan, settings *statementSettings)
 		}
 	}
 	if r.fetchesLater(p) {
-		if stage := p.FetchLockStage(); stage != nil {
+		accessesTables := func(call *expr.RoutineCall) bool {
+			snap := r.s.catalog.Current()
+			d := snap.Definitions.Get(object.OID(call.OID))
+			return d == nil || d.Routine == nil || routine.MayAccessTables(ctx, snap, []*catalog.Routine{d.Routine})
+		}
+		if stage := p.FetchLockStage(accessesTables); stage != nil {
 			settings.edit().Cursor = true
 			settings.edit().FetchLocks = stage
-		} else if input := p.FetchCallInput(); input != nil && (r.streams || p.Routines.MayWrite()) { // other queries are lazy anyway
+		} else if input := p.FetchCallInput(accessesTables); input != nil && (r.streams || p.Routines.MayWrite()) { // other queries are lazy anyway
 			settings.edit().Cursor = true
 			settings.edit().FetchInput = input
 		}

@@ -108,8 +108,12 @@ func (h *routineHost) Execute(ctx context.Context, src *routine.Statement, vars 
 	if err != nil {
 		return nil, h.note(inQuery(err, "", src.SQL))
 	}
-	result, err := h.run(ctx, st, scope, Demand{MaxRows: src.MaxRows, Loop: src.Loop})
+	result, err := h.run(ctx, st, scope, h.demandOf(src))
 	return result, h.note(inQuery(err, "", src.SQL))
+}
+
+func (h *routineHost) demandOf(src *routine.Statement) Demand {
+	return Demand{MaxRows: src.MaxRows, Loop: src.Loop, ReadsAhead: src.Loop && !h.nonAtomic}
 }
 
 // executeDynamic runs the statements of a string, and returns the result of the last one.
@@ -128,12 +132,13 @@ func (h *routineHost) executeDynamic(ctx context.Context, src *routine.Statement
 		}
 		statements[i].Cursor = src.Cursor
 	}
+	demand := h.demandOf(src)
 	defer func(nonAtomic bool) { h.nonAtomic = nonAtomic }(h.nonAtomic)
 	h.nonAtomic = false
 	result := &routine.Result{Rows: &portals.StaticResult{}}
 	for _, st := range statements {
 		result.Close()
-		if result, err = h.run(ctx, st, scope, Demand{MaxRows: src.MaxRows, Loop: src.Loop}); err != nil {
+		if result, err = h.run(ctx, st, scope, demand); err != nil {
 			return nil, inQuery(err, "", st.Text)
 		}
 	}
@@ -244,6 +249,8 @@ func (h *routineHost) prepare(ctx context.Context, src *routine.Statement, prefi
 type Demand struct {
 	MaxRows int64
 	Loop    bool
+	// ReadsAhead means that the loop fetches its rows in batches, because its routine cannot end the transaction.
+	ReadsAhead bool
 }
 
 // run executes a statement.

@@ -11,8 +11,8 @@ import (
 //
 // A query with LIMIT is excluded, because it asks for a batch. So is a join that waits for its locks: it restarts if a row
 // has changed, which is impossible once a row has been fetched.
-func (p *Plan) FetchLockStage() Stage {
-	steps, source := p.fetchSteps()
+func (p *Plan) FetchLockStage(accessesTables RoutineTest) Stage {
+	steps, source := p.fetchSteps(accessesTables)
 	if slices.ContainsFunc(steps, func(s rowStep) bool { return s.dropsRows }) {
 		return nil
 	}
@@ -38,6 +38,7 @@ type rowStep struct {
 	input     Stage
 	exprs     []expr.Expr // evaluated for each row
 	dropsRows bool
+	limit     *Limit // the stage, if it is one
 }
 
 // rowStepOf returns false if s is another kind of stage.
@@ -49,20 +50,22 @@ func rowStepOf(s Stage) (rowStep, bool) {
 		return rowStep{input: s.Input, exprs: s.Exprs}, true
 	case *Filter:
 		return rowStep{input: s.Input, exprs: []expr.Expr{s.Cond}, dropsRows: true}, !s.OneTime
+	case *Limit:
+		return rowStep{input: s.Input, dropsRows: true, limit: s}, true
 	}
 	return rowStep{}, false
 }
 
 // fetchSteps returns the topmost stages of a query, as far as they can run while its rows are fetched, and the stage below
 // them. Both are nil if the plan is not a query, or has a data-modifying CTE.
-func (p *Plan) fetchSteps() (steps []rowStep, source Stage) {
+func (p *Plan) fetchSteps(accessesTables RoutineTest) (steps []rowStep, source Stage) {
 	q, ok := p.Root.(*Query)
 	if !ok || p.HasModifyingCTE() {
 		return nil, nil
 	}
 	for source = q.Stage; ; {
 		step, ok := rowStepOf(source)
-		if !ok || slices.ContainsFunc(step.exprs, readsSnapshot) {
+		if !ok || slices.ContainsFunc(step.exprs, accessesTables.readsSnapshot) {
 			return steps, source
 		}
 		steps, source = append(steps, step), step.input
@@ -87,7 +90,13 @@ func (p *Plan) StreamedCalls(s Stage) (calls []*expr.RoutineCall) {
 	}
 }
 
-func readsSnapshot(x expr.Expr) bool { return expr.HasSubquery(x) || expr.HasStableRoutine(x) }
+// RoutineTest reports whether a call may access a table.
+type RoutineTest func(*expr.RoutineCall) bool
+
+func (accessesTables RoutineTest) readsSnapshot(x expr.Expr) bool {
+	reads := func(c *expr.RoutineCall) bool { return c.Volatility == expr.Stable && accessesTables(c) }
+	return expr.HasSubquery(x) || expr.HasStableRoutine(x) && slices.ContainsFunc(expr.Routines(x), reads)
+}
 
 func canLockOnFetch(s *Scan) bool {
 	return s.Lock != nil && s.LockedBy == nil && s.Limit == nil && s.Goal == nil && !s.Access.byOneUniqueKey()
@@ -96,12 +105,15 @@ func canLockOnFetch(s *Scan) bool {
 // FetchCallInput returns the stage whose rows a cursor stores when it is opened, so that the stages above it can call their
 // volatile functions as the rows are fetched. Those stages read nothing that the transaction could change in between. It returns
 // nil if the query has no such calls.
-func (p *Plan) FetchCallInput() (input Stage) {
+func (p *Plan) FetchCallInput(accessesTables RoutineTest) (input Stage) {
 	if p.LocksRows || p.RowLock() != nil {
 		return nil
 	}
-	steps, source := p.fetchSteps()
+	steps, source := p.fetchSteps(accessesTables)
 	for _, s := range steps {
+		if s.limit != nil && !canStoreBelow(s.limit, source) {
+			break
+		}
 		if slices.ContainsFunc(s.exprs, expr.HasVolatileSessionCall) {
 			input = s.input
 		}
@@ -110,4 +122,17 @@ func (p *Plan) FetchCallInput() (input Stage) {
 		return nil
 	}
 	return input
+}
+
+// canStoreBelow reports whether a cursor may compute all rows of source, although a limit needs only some. Other sources could be
+// endless. A limit of one row spares no call.
+func canStoreBelow(limit *Limit, source Stage) bool {
+	if count, ok := limit.Count.(*expr.Const); ok && !count.Value.IsNull() && count.Value.Int() <= 1 {
+		return false
+	}
+	switch source.(type) {
+	case *Scan, *Sort, *Values:
+		return true
+	}
+	return false
 }

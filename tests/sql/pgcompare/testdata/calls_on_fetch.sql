@@ -28,6 +28,29 @@ COMMIT;
 DO $$ DECLARE r record; BEGIN FOR r IN SELECT send(id) FROM chore FOR UPDATE LOOP EXIT; END LOOP; END $$;
 SELECT count(*) FROM sent;
 
+-- Neither a stable function that reads no table nor LIMIT makes the calls run ahead.
+CREATE FUNCTION label(int) RETURNS text STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN 'no. ' || $1; END $$;
+CREATE FUNCTION count_sent() RETURNS bigint STABLE LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT count(*) FROM sent); END $$;
+TRUNCATE sent;
+BEGIN;
+DECLARE c CURSOR FOR SELECT send(id), label(id) FROM chore ORDER BY id;
+FETCH 2 FROM c;
+DECLARE d CURSOR FOR SELECT send(id), label(id) FROM chore ORDER BY id FOR UPDATE;
+FETCH 3 FROM d;
+DECLARE e CURSOR FOR SELECT id FROM chore WHERE send(id) > 0 ORDER BY id LIMIT 100;
+FETCH 4 FROM e;
+DECLARE f CURSOR FOR SELECT send(id) FROM chore ORDER BY id LIMIT 100;
+FETCH 5 FROM f;
+COMMIT;
+DO $$ DECLARE r record; BEGIN FOR r IN EXECUTE 'SELECT send(id) FROM chore' LOOP EXIT; END LOOP; END $$;
+SELECT count(*) FROM sent;
+BEGIN;
+DECLARE c CURSOR FOR SELECT send(id), count_sent() FROM chore ORDER BY id;
+FETCH 2 FROM c;
+DECLARE d CURSOR FOR WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM r) SELECT n FROM r WHERE send(n) > 0 LIMIT 3;
+FETCH ALL FROM d;
+ROLLBACK;
+
 -- WITH HOLD reads the remaining rows before the commit.
 BEGIN;
 DECLARE held CURSOR WITH HOLD FOR SELECT take(id) FROM chore;
