@@ -258,4 +258,14 @@ func testRestartSignalsOnce(t *testing.T) {
 	if *signals != 1 || !strings.Contains(got, "INSERT 0 1") {
 		t.Errorf("%d signals: %s", *signals, got)
 	}
+
+	other.do(t, `CREATE SEQUENCE attempts; CREATE FUNCTION cancel_twice() RETURNS boolean LANGUAGE plpgsql AS $$ BEGIN
+		PERFORM nextval('attempts'), pg_cancel_backend(9); RETURN pg_cancel_backend(9); END $$`)
+	*signals = 0
+	changeOnce(t, w, other, "UPDATE t SET n = 8 WHERE id = 1")
+	got = main.do(t, "INSERT INTO t SELECT 3, n FROM t WHERE id = 1 AND cancel_twice()")
+	attempts := main.do(t, "SELECT 'attempts: ' || currval('attempts')")
+	if *signals != 2 || !strings.Contains(got, "INSERT 0 1") || !strings.Contains(attempts, "attempts: 2") {
+		t.Errorf("a routine sent %d signals, want 2 in two attempts: %s, %s", *signals, got, attempts)
+	}
 }

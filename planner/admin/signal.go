@@ -22,31 +22,33 @@ func (m *Monitor) Signal(pid int32, end bool, wait time.Duration) (bool, error) 
 	if err := m.Tx.Replay.GuardSideEffect(); err != nil {
 		return false, err
 	}
-	if m.Frame.Effects != nil && m.Frame.Effects.Signalled[sessionenv.SentSignal{PID: pid, End: end}] {
-		return m.awaitEnd(pid, wait)
-	}
-	list, err := m.ListActivity()
+	reached, err := m.Frame.Effects.SendOnce(sessionenv.Signal{PID: pid, End: end}, func() (uint64, error) {
+		if exists, err := m.sendSignal(pid, end); !exists || err != nil {
+			return 0, err
+		}
+		return 1, nil
+	})
 	if err != nil {
 		return false, err
 	}
-	for i := range list {
-		if list[i].PID != pid {
-			continue
-		}
-		if err := m.checkSignalPrivilege(&list[i], end); err != nil {
-			return false, err
-		}
-		exists, err := m.Peers.Signal(m.Frame.Ctx, uint32(pid), end)
-		if exists && err == nil {
-			m.Frame.Effects.Signal(sessionenv.SentSignal{PID: pid, End: end})
-			return m.awaitEnd(pid, wait)
-		}
-		if exists || err != nil {
-			return exists, err
-		}
+	if reached == 0 {
+		m.Conn.SendNotice("WARNING", *pgerror.New(pgerror.Warning, "PID %d is not a PostgreSQL backend process", pid))
+		return false, nil
 	}
-	m.Conn.SendNotice("WARNING", *pgerror.New(pgerror.Warning, "PID %d is not a PostgreSQL backend process", pid))
-	return false, nil
+	return m.awaitEnd(pid, wait)
+}
+
+// sendSignal signals a session if the current role may do so. It reports whether the session exists.
+func (m *Monitor) sendSignal(pid int32, end bool) (exists bool, _ error) {
+	list, err := m.ListActivity()
+	i := slices.IndexFunc(list, func(a pgcatalog.Activity) bool { return a.PID == pid })
+	if err != nil || i < 0 {
+		return false, err
+	}
+	if err := m.checkSignalPrivilege(&list[i], end); err != nil {
+		return false, err
+	}
+	return m.Peers.Signal(m.Frame.Ctx, uint32(pid), end)
 }
 
 // awaitEnd waits up to wait for a session to exit. If wait is not positive, it reports success immediately.

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/sessionenv"
 )
 
 // Emit implements pg_logical_emit_message. The position of a transactional message is not known
@@ -34,7 +35,8 @@ func (s *Session) Emit(ctx context.Context, transactional bool, prefix, content 
 		return 0, err
 	}
 	opts := txn.Options{Isolation: txn.ReadCommitted, Database: s.Catalog.Database, Memory: s.Conn.Memory}
-	position, err := s.Frame.Effects.EmitOnce(sha256.Sum256(append(appendSized(nil, prefix), content...)), func() (uint64, error) {
+	digest := sessionenv.MessageDigest(sha256.Sum256(append(appendSized(nil, prefix), content...)))
+	position, err := s.Frame.Effects.SendOnce(digest, func() (uint64, error) {
 		at, err := s.Executor.Transactions().EmitAlone(ctx, opts, prefix, content)
 		return uint64(End(at)), err
 	})

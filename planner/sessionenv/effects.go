@@ -24,46 +24,55 @@ type Effects struct {
 	// Sequences is a copy of the session's sequence values, taken when the statement first called currval or
 	// lastval. Its map is nil if the statement called neither function.
 	Sequences SequenceValues
-	// Signalled holds the signals that the statement sent to other sessions. They cannot be undone, so a restart
-	// does not send them again.
-	Signalled map[SentSignal]bool
 	Cursors   CursorEffects
-	// emitted holds the non-transactional messages of this attempt. They cannot be undone either, so sentEarlier has the positions
-	// of those of earlier attempts that this one has not repeated yet. The statements of routines share it.
-	emitted     []emittedMessage
-	sentEarlier map[MessageDigest][]uint64
+	// sent holds the signals and the non-transactional messages of this attempt. They cannot be undone, so sentEarlier has the
+	// results of those of earlier attempts that this one has not repeated yet. The statements of routines share it.
+	sent        []sentResult
+	sentEarlier map[Sending][]uint64
 }
+
+// Sending identifies an effect that cannot be undone. Its values are comparable.
+type Sending interface{ sending() }
 
 // MessageDigest identifies the prefix and the content of a logical decoding message.
 type MessageDigest [sha256.Size]byte
 
-type emittedMessage struct {
-	digest   MessageDigest
-	position uint64
+// Signal is a call of pg_cancel_backend or, if End is true, of pg_terminate_backend.
+type Signal struct {
+	PID int32
+	End bool
 }
 
-// EmitOnce returns the position of a non-transactional message. It calls send, unless an earlier attempt has sent the message.
-func (e *Effects) EmitOnce(digest MessageDigest, send func() (position uint64, _ error)) (position uint64, err error) {
+func (MessageDigest) sending() {}
+func (Signal) sending()        {}
+
+type sentResult struct {
+	what   Sending
+	result uint64
+}
+
+// SendOnce returns the result of send. If an earlier attempt has made the same call, it returns that result instead.
+func (e *Effects) SendOnce(what Sending, send func() (uint64, error)) (result uint64, err error) {
 	if e == nil {
 		return send()
 	}
-	if earlier := e.sentEarlier[digest]; len(earlier) > 0 {
-		position, e.sentEarlier[digest] = earlier[0], earlier[1:]
-	} else if position, err = send(); err != nil {
+	if earlier := e.sentEarlier[what]; len(earlier) > 0 {
+		result, e.sentEarlier[what] = earlier[0], earlier[1:]
+	} else if result, err = send(); err != nil {
 		return 0, err
 	}
-	e.emitted = append(e.emitted, emittedMessage{digest, position})
-	return position, nil
+	e.sent = append(e.sent, sentResult{what, result})
+	return result, nil
 }
 
 // Restarted returns the initial effects of the statement's next attempt.
 func (e *Effects) Restarted() Effects {
-	next := Effects{Signalled: e.Signalled, sentEarlier: e.sentEarlier}
-	if next.sentEarlier == nil && e.emitted != nil {
-		next.sentEarlier = make(map[MessageDigest][]uint64)
+	next := Effects{sentEarlier: e.sentEarlier}
+	if next.sentEarlier == nil && e.sent != nil {
+		next.sentEarlier = make(map[Sending][]uint64)
 	}
-	for _, m := range e.emitted {
-		next.sentEarlier[m.digest] = append(next.sentEarlier[m.digest], m.position)
+	for _, s := range e.sent {
+		next.sentEarlier[s.what] = append(next.sentEarlier[s.what], s.result)
 	}
 	return next
 }
@@ -74,12 +83,6 @@ func (e *Effects) Nested() Effects {
 		return Effects{}
 	}
 	return Effects{sentEarlier: e.sentEarlier}
-}
-
-// SentSignal is a call of pg_cancel_backend or, if End is true, of pg_terminate_backend.
-type SentSignal struct {
-	PID int32
-	End bool
 }
 
 func (e *Effects) setConfig(key string, was settings.Saved) {
@@ -93,17 +96,6 @@ func (e *Effects) ReadSequences(v SequenceValues) {
 	if e != nil && e.Sequences.Current == nil {
 		e.Sequences = SequenceValues{Current: maps.Clone(v.Current), Last: v.Last}
 	}
-}
-
-// Signal records a signal that was sent to another session.
-func (e *Effects) Signal(sent SentSignal) {
-	if e == nil {
-		return
-	}
-	if e.Signalled == nil {
-		e.Signalled = make(map[SentSignal]bool)
-	}
-	e.Signalled[sent] = true
 }
 
 // Lock records one acquisition of a session-level advisory lock.
@@ -157,16 +149,13 @@ func (e *Effects) Merge(inner *Effects) {
 		}
 	}
 	e.NoteCursors(inner.Cursors)
-	e.emitted = append(e.emitted, inner.emitted...)
+	e.sent = append(e.sent, inner.sent...)
 	if inner.Notified {
 		e.Notify(inner.Events, inner.Steps)
 	}
 	e.Parameters.Merge(inner.Parameters)
 	if e.Sequences.Current == nil {
 		e.Sequences = inner.Sequences
-	}
-	for sent := range inner.Signalled {
-		e.Signal(sent)
 	}
 }
 
