@@ -205,7 +205,7 @@ FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace LEFT JOIN LATERAL (
 	(pg_has_role(relowner, 'USAGE') AND NOT has_table_privilege(c.oid, 'TRIGGER'),
 		format('role %I cannot create the trigger with which the cutover closes it', current_user),
 		format('Run "GRANT TRIGGER ON %s TO %s".', c.oid::regclass, relowner::regrole), false),
-	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R')),
+	(EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R') AND tgname <> '` + closedName + `'),
 		'it has an ALWAYS or REPLICA trigger, whose effects would be applied twice',
 		format('Run "ALTER TABLE %s ENABLE TRIGGER ..." or "DISABLE TRIGGER ..." for the time of the migration.', c.oid::regclass), false)
 ) checks (failed, problem, advice, warning)

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// drainTimeout limits how long writers are stopped before the last change has arrived.
+	// drainTimeout limits each wait between the stop of the writers and the arrival of the last change.
 	drainTimeout = time.Minute
 	// recoveryTimeout limits the attempts to complete or undo a handover that has failed.
 	recoveryTimeout = time.Minute
@@ -285,19 +285,25 @@ func (m *Migration) approach(ctx context.Context, h handover) ([][2]*table, erro
 	}
 }
 
-// stopAndCompare closes h.from, and makes sure that h.to is equal to it.
-func (m *Migration) stopAndCompare(ctx context.Context, h handover, pairs [][2]*table) error {
+// withinTimeout runs a step during which the writers are stopped. problem describes a step that exceeds drainTimeout.
+func withinTimeout(ctx context.Context, problem string, step func(context.Context) error) error {
 	limited, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	err := m.stopWriters(limited, h.from, h.stateColumn, h.reopening)
-	if err == nil {
-		m.observer.Log(fmt.Sprintf("closed %s; these statements would reopen it: %s", h.from.label, *h.reopening))
-		m.observer.Progress("applying the last changes", 0, 0, "")
-		err = h.drain(limited)
-	}
+	err := step(limited)
 	if err != nil && ctx.Err() == nil && limited.Err() != nil {
-		return failf("%s has not received the last changes within %s", h.to.label, drainTimeout)
-	} else if err != nil {
+		return failf("%s within %s", problem, drainTimeout)
+	}
+	return err
+}
+
+// stopAndCompare closes h.from, and makes sure that h.to is equal to it.
+func (m *Migration) stopAndCompare(ctx context.Context, h handover, pairs [][2]*table) error {
+	if err := m.stopWriters(ctx, h.from, h.stateColumn, h.reopening); err != nil {
+		return err
+	}
+	m.observer.Log(fmt.Sprintf("closed %s; these statements would reopen it: %s", h.from.label, *h.reopening))
+	m.observer.Progress("applying the last changes", 0, 0, "")
+	if err := withinTimeout(ctx, h.to.label+" has not received the last changes", h.drain); err != nil {
 		return err
 	}
 	sequences, err := copySequences(ctx, h.from, h.to)

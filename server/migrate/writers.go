@@ -12,7 +12,7 @@ import (
 
 // A database is closed by revoking CONNECT, because many drivers override default_transaction_read_only. That setting
 // is turned on too, because superusers need no privilege. A trigger on each table stops the superusers that override it.
-// None of these affects a subscription, whose session_replication_role is replica.
+// The triggers fire whatever session_replication_role is. A subscription fires statement triggers only for TRUNCATE.
 
 // closedName names the triggers of a closed database, and the schema of their function.
 const closedName = ownName + "_closed"
@@ -23,14 +23,21 @@ const (
 	dropTriggers = "DROP SCHEMA IF EXISTS " + closedName + " CASCADE;"
 )
 
+// rejectingFunction takes the condition under which a write is allowed, apart from repairs.
 const rejectingFunction = `CREATE SCHEMA ` + closedName + `;
 CREATE FUNCTION ` + closedName + `.reject() RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$ BEGIN
-	IF current_setting('ssmr_migration.repair', true) IS DISTINCT FROM 'on' THEN
+	IF current_setting('ssmr_migration.repair', true) IS DISTINCT FROM 'on' AND NOT %s THEN
 		RAISE read_only_sql_transaction USING MESSAGE = 'a migration has closed this database, so the write would be lost',
 			HINT = 'Connect to the other database of the migration. To repair rows in this one, first run "` + allowRepairs + `".';
 	END IF;
 	RETURN NULL;
 END $$;`
+
+// appliesFailBack is true in the process through which the source follows the target.
+const appliesFailBack = "EXISTS (SELECT FROM pg_stat_subscription WHERE pid = pg_backend_pid() AND subname = '" + ownName + "')"
+
+// tablesPerTransaction keeps the locks of the triggers' tables within PostgreSQL's lock table.
+const tablesPerTransaction = 100
 
 const thisDatabase = "(SELECT oid FROM pg_database WHERE datname = current_database())"
 
@@ -91,6 +98,17 @@ func (d *database) closingStatements(ctx context.Context) (closing, reopening st
 // in a column of the state, unless an interrupted command has done so.
 func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn string, reopening *string) error {
 	m.observer.Progress("stopping the writers", 0, 0, "")
+	err := withinTimeout(ctx, "the sessions of "+d.label+" have not ended", func(ctx context.Context) error {
+		return m.endWriters(ctx, d, stateColumn, reopening)
+	})
+	if err != nil || !strings.Contains(*reopening, dropTriggers) { // an earlier release has closed the database
+		return err
+	}
+	return m.rejectWrites(ctx, d)
+}
+
+// endWriters is the part of stopWriters that precedes the triggers.
+func (m *Migration) endWriters(ctx context.Context, d *database, stateColumn string, reopening *string) error {
 	closed, err := d.isClosed(ctx)
 	if err != nil {
 		return err
@@ -125,15 +143,10 @@ func (m *Migration) stopWriters(ctx context.Context, d *database, stateColumn st
 		backoff.Sleep(ctx, 50*time.Millisecond)
 	}
 	prepared, err := queryList[string](ctx, d, "SELECT gid FROM pg_prepared_xacts WHERE database = current_database()")
-	switch {
-	case err != nil:
-		return err
-	case len(prepared) > 0:
+	if len(prepared) > 0 {
 		return failf("%s has the prepared transaction %q\nHINT: Commit it or roll it back.", d.label, prepared[0])
-	case !strings.Contains(*reopening, dropTriggers): // an earlier release has closed the database
-		return nil
 	}
-	return m.rejectWrites(ctx, d)
+	return err
 }
 
 // rejectWrites creates the triggers of a closed database. That waits for the transactions that are writing, so it must follow
@@ -143,15 +156,42 @@ func (m *Migration) rejectWrites(ctx context.Context, d *database) error {
 	if err != nil {
 		return err
 	}
-	statements := []string{dropTriggers, rejectingFunction} // an interrupted command may have created them
+	allowed := "false"
+	if d.isSource {
+		allowed = appliesFailBack
+	}
+	// An interrupted command may have created the triggers.
+	if err := withinTimeout(ctx, "the old triggers of "+d.label+" were not dropped", d.dropClosingTriggers); err != nil {
+		return err
+	}
+	statements := []string{dropTriggers + fmt.Sprintf(rejectingFunction, allowed)}
 	for _, t := range tables {
 		if !m.skipTable(t) {
 			statements = append(statements, fmt.Sprintf(
-				"CREATE TRIGGER %[1]s BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %[2]s EXECUTE FUNCTION %[1]s.reject();", closedName, t.Name))
+				"CREATE TRIGGER %[1]s BEFORE INSERT OR UPDATE OR DELETE OR TRUNCATE ON %[2]s EXECUTE FUNCTION %[1]s.reject(); "+
+					"ALTER TABLE ONLY %[2]s ENABLE ALWAYS TRIGGER %[1]s;", closedName, t.Name))
 		}
 	}
-	if err := d.write(ctx, strings.Join(statements, " ")); err != nil {
-		return fmt.Errorf("could not close the tables of %s: %w", d.label, err)
+	for batch := range slices.Chunk(statements, tablesPerTransaction) {
+		err := withinTimeout(ctx, "the locks were not granted", func(ctx context.Context) error { return d.write(ctx, strings.Join(batch, " ")) })
+		if err != nil {
+			return fmt.Errorf("could not close the tables of %s: %w", d.label, err)
+		}
+	}
+	return nil
+}
+
+// dropClosingTriggers drops the triggers of rejectWrites, for which one transaction might lack the locks.
+func (d *database) dropClosingTriggers(ctx context.Context) error {
+	statements, err := queryList[string](ctx, d, `SELECT format('DROP TRIGGER IF EXISTS %I ON %s;', tgname, tgrelid::regclass)
+		FROM pg_trigger JOIN pg_class c ON c.oid = tgrelid WHERE tgname = $1 AND pg_has_role(relowner, 'USAGE')`, closedName)
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(statements, tablesPerTransaction) {
+		if err := d.write(ctx, strings.Join(batch, " ")); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -211,6 +251,11 @@ func (d *database) reopen(ctx context.Context, statements string) error {
 		pids, err := d.sessions(ctx, providers)
 		if err != nil {
 			return err
+		}
+		if sql != "" {
+			if err := d.dropClosingTriggers(ctx); err != nil {
+				return err
+			}
 		}
 		if err := d.write(ctx, sql); err != nil {
 			return err

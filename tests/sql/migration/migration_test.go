@@ -96,8 +96,10 @@ func (d db) expectClosed() {
 func (d db) expectRejected(writes ...string) {
 	d.t.Helper()
 	for _, sql := range writes {
-		out, _ := d.try("postgres", "BEGIN READ WRITE; "+sql)
-		contains(d.t, out, "a migration has closed this database")
+		for _, role := range []string{"origin", "replica"} {
+			out, _ := d.try("postgres", "SET session_replication_role = "+role+"; BEGIN READ WRITE; "+sql)
+			contains(d.t, out, "a migration has closed this database")
+		}
 	}
 }
 
@@ -606,6 +608,8 @@ func testFailBack(t *testing.T, p pair) {
 		DELETE FROM alarm; INSERT INTO alarm VALUES (15, 15); UPDATE reading SET n = -n; UPDATE reading SET day = day + 100 WHERE day < 10 AND day > 1;
 		INSERT INTO job VALUES ('mail'); DELETE FROM job WHERE id = 1; UPDATE animal SET name = 'x' WHERE id = 1; DELETE FROM ONLY animal WHERE id = 2;
 		SELECT nextval('ticket'); REFRESH MATERIALIZED VIEW post_count`)
+	// The subscription fires the closed database's trigger for a TRUNCATE.
+	p.target.as("app", "CREATE TEMP TABLE kept AS TABLE scratch; TRUNCATE scratch; INSERT INTO scratch TABLE kept; DROP TABLE kept")
 	writes := []string{"UPDATE scratch SET n = 2", "INSERT INTO job VALUES ('mail')", "DELETE FROM reading_old", "TRUNCATE audit", "COPY tag FROM STDIN;\n\\."}
 	p.source.expectRejected(writes...)
 	const write = "SET default_transaction_read_only = off; SET ssmr_migration.repair = on; UPDATE scratch SET n = "
