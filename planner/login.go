@@ -107,6 +107,9 @@ func (s *Session) logIn(ctx context.Context) error {
 	if c := s.catalog.Current().DefaultCollation().Effective(); c.Tag != "" && !c.ICU {
 		s.settings.Values.SetInitial("lc_collate", c.Locale)
 	}
+	if c := s.catalog.Current().DefaultCollation(); c.CType != "" && !c.ICU {
+		s.settings.Values.SetInitial("lc_ctype", c.CType)
+	}
 	if s.conn.Reserved && !role.Superuser {
 		return pgerror.New(pgerror.TooManyConnections, "sorry, too many clients already").
 			WithDetail("The remaining connection slots are reserved for superusers.").

@@ -1,10 +1,12 @@
 package catalog
 
 import (
+	"cmp"
 	"strings"
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
+	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 )
 
 // Collation is the definition of a collation, or the locale of a database. It never changes.
@@ -15,6 +17,19 @@ type Collation struct {
 	Locale string `json:"locale"`
 	// Tag is the result of collatefn.ParseLocale for Locale, or of collatefn.LibcTag. It is empty if the collation orders by bytes.
 	Tag string `json:"tag,omitempty"`
+	// CType is the locale that decides which characters are letters, and their case. It is empty before format.CaseRules.
+	CType string `json:"ctype,omitempty"`
+}
+
+// UnicodeLocale is the locale of the C library that orders by bytes and has the letters of Unicode.
+const UnicodeLocale = "C.UTF-8"
+
+// CaseRules returns the rules of the collation's letters.
+func (c Collation) CaseRules() textfn.CaseRules {
+	if c.CType == "" && c.Tag != "" {
+		return textfn.UnicodeCase
+	}
+	return textfn.LocaleCaseRules(cmp.Or(c.CType, c.Locale), c.ICU && c.CType != "")
 }
 
 // Effective returns c as users should see it. A locale of libc from before format.LibcCollations has the order of ICU, and a dump
@@ -78,11 +93,11 @@ func PredefinedCollation(name string) (_ Collation, ok bool) {
 	return Collation{}, false
 }
 
-// DefaultCollation returns the collation of the database that the snapshot is restricted to. It is C unless the
-// database was created with a locale.
+// DefaultCollation returns the collation of the database that the snapshot is restricted to. It orders by bytes and has the
+// letters of Unicode unless the database was created with a locale.
 func (s *Snapshot) DefaultCollation() Collation {
 	if d := s.Definitions.Get(s.Database); d != nil && d.Collation != nil {
 		return *d.Collation
 	}
-	return Collation{Locale: "C"}
+	return Collation{Locale: "C", CType: UnicodeLocale}
 }

@@ -80,6 +80,9 @@ type ColumnDomain struct {
 	Checks []CheckConstraint `json:"checks,omitempty"`
 	// Array means that the column's type is an array of the domain. The constraints then apply to the elements.
 	Array bool `json:"array,omitempty"`
+	// Copied means that a query has defined the column, and that the domain rejects NULL. The column may hold the NULLs of an outer
+	// join all the same, so no constraint is repeated for a value that has the domain. It needs format.CopiedDomains.
+	Copied bool `json:"copied,omitempty"`
 }
 
 // Type returns the declared type of the column.
@@ -95,9 +98,9 @@ func (d *ColumnDomain) Type() datum.Type {
 // functions of the domain's owner, or reject a value that is older than the constraint.
 func (c CheckConstraint) CheckedOnce() bool { return c.Untested || expr.StoredRoutines(c.Expr) != nil }
 
-// CheckedOnce reports whether CheckConstraint.CheckedOnce is true for one of the constraints. d may be nil.
+// CheckedOnce reports whether CheckConstraint.CheckedOnce is true for one of the constraints, or d is Copied. d may be nil.
 func (d *ColumnDomain) CheckedOnce() bool {
-	return d != nil && slices.ContainsFunc(d.Checks, CheckConstraint.CheckedOnce)
+	return d != nil && (d.Copied || slices.ContainsFunc(d.Checks, CheckConstraint.CheckedOnce))
 }
 
 // ColumnOf returns the column of a table at a position, which is its index plus one. It returns nil if there is none.

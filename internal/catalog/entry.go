@@ -1,6 +1,8 @@
 package catalog
 
 import (
+	"maps"
+
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 )
@@ -20,7 +22,8 @@ type Entry struct {
 	// ACL is the access control list. A nil list, unlike an empty one, means the default privileges of the class
 	// (see Privileges).
 	ACL privilege.ACL `json:"acl,omitzero"`
-	// Columns holds the access control lists of a table's columns, keyed by index in Table.Columns.
+	// Columns holds the access control lists of a table's columns, keyed by index in Table.Columns. For a database, it
+	// holds those of the system schemas, keyed by their OIDs (see Snapshot.Entry).
 	Columns map[int]privilege.ACL `json:"columns,omitempty"`
 	// Comments holds the comments on the object and on its parts.
 	Comments []Comment `json:"comments,omitempty"`
@@ -137,11 +140,14 @@ func (e *Entry) MentionsRole(role object.RoleID) bool {
 // both as grantee and as grantor.
 func (e *Entry) ChangeOwner(to object.RoleID) {
 	e.ACL = e.ACL.ReplaceRole(e.Owner, to)
-	columns := make(map[int]privilege.ACL, len(e.Columns))
-	for i, l := range e.Columns {
-		columns[i] = l.ReplaceRole(e.Owner, to)
+	if e.Class != DatabaseClass { // the system schemas keep their owner
+		columns := make(map[int]privilege.ACL, len(e.Columns))
+		for i, l := range e.Columns {
+			columns[i] = l.ReplaceRole(e.Owner, to)
+		}
+		e.Columns = columns
 	}
-	e.Columns, e.Owner = columns, to
+	e.Owner = to
 }
 
 // RevokeAll removes all privileges on the object that were granted to or by the role.
@@ -179,11 +185,37 @@ func systemEntry(id object.OID, c ObjectClass) *Entry {
 }
 
 // Entry returns the catalog entry of an object, or its implicit entry if none is stored. It never returns nil.
+//
+// All databases share the entry of a system schema, but each can replace its privileges. The result has those of the snapshot's
+// database, so it must be stored with SetSystemSchemaACL.
 func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
-	if e := s.Entries.Get(id); e != nil {
+	e := s.Entries.Get(id)
+	if e == nil {
+		e = systemEntry(id, c)
+	}
+	if !IsSystemSchema(id) {
 		return e
 	}
-	return systemEntry(id, c)
+	if database := s.Entries.Get(s.DatabaseOID()); database != nil {
+		if own, ok := database.Columns[int(id)]; ok {
+			e = new(*e)
+			e.ACL = own
+		}
+	}
+	return e
+}
+
+// IsSystemSchema reports whether id is a schema that all databases have, and in which nothing can be created or changed.
+func IsSystemSchema(id object.OID) bool {
+	return id == CatalogSchema || id == InformationSchema || id == ServerSchema
+}
+
+// SetSystemSchemaACL sets the privileges on a system schema within the database e. It needs format.SystemSchemaGrants.
+func (e *Entry) SetSystemSchemaACL(schema object.OID, l privilege.ACL) {
+	own := map[int]privilege.ACL{}
+	maps.Copy(own, e.Columns)
+	own[int(schema)] = l
+	e.Columns = own
 }
 
 // OwnerOf returns the owner of a table or a definition. ok is false if the object was dropped. Use it instead of Entry

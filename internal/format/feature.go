@@ -158,6 +158,15 @@ var LibcCollations = Feature{14}
 // CollatedJSON lets collation_keys take a jsonb value.
 var CollatedJSON = Feature{14}
 
+// CaseRules adds catalog.Collation.CType and the variants of the text functions for languages.
+var CaseRules = Feature{14}
+
+// SystemSchemaGrants lets each database have its own privileges on the system schemas.
+var SystemSchemaGrants = Feature{14}
+
+// CopiedDomains adds catalog.ColumnDomain.Copied.
+var CopiedDomains = Feature{14}
+
 // LocaleFormats adds datum.Format.Currency and ForeignNames.
 var LocaleFormats = Feature{14}
 

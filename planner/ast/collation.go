@@ -5,6 +5,7 @@ type Locale struct {
 	Provider  *string
 	Locale    *string
 	Collate   *string // LC_COLLATE
+	CType     *string // LC_CTYPE
 	ICULocale *string
 }
 

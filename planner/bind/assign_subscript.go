@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 )
 
 // assignSubscript binds column[index] = value, column[from:to] = array or column.field = value. Such assignments to one
@@ -29,7 +30,7 @@ func (a *setClauseBinder) assignSubscript(name ast.Ident, part []ast.Index, valu
 	}
 	whole := expr.Expr(expr.NewColumn(a.target.base+i, c.Type, c.Name))
 	at := slices.IndexFunc(a.set, func(s boundAssignment) bool { return s.Column == i })
-	a.binder.columns.noteDomain(whole, followedDomain(c.Domain))
+	a.binder.columns.noteDomain(whole, checked.OfColumn(c.Domain))
 	if at >= 0 {
 		if whole = a.set[at].Value; !a.set[at].subscripted {
 			return pgerror.New(pgerror.SyntaxError, "multiple assignments to same column %q", name.Name)

@@ -20,6 +20,8 @@ type Bindings struct {
 	Returns bool
 	// Row is the row that a condition applies to. It is nil for a statement.
 	Row *FromItem
+	// Unconvertible names a construct of a text from before format.BoundDefinitions that has another meaning in canonical text.
+	Unconvertible string
 
 	// Bound has the bound form of each expression, before its context has converted it.
 	Bound map[ast.Expr]expr.Expr

@@ -338,7 +338,7 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 // applyDomainChecks wraps x in an expression that enforces the domain's constraints. It calls no function of the
 // domain if x has it already.
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
-	result := followedDomain(domain)
+	result := checked.OfColumn(domain)
 	domain = b.columns.domains.ofConverted(x).Remaining(domain)
 	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
 		return nil, err
@@ -354,10 +354,14 @@ func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain
 	return x, nil
 }
 
-// declaredDomain returns the domain of a cast or column reference, which the bound expression does not retain. It
+// declaredDomain returns the domain of e, which the bound expression does not retain. It
 // returns nil if e has no domain. e must already have been bound successfully.
 func (b *ExprBinder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.ColumnDomain {
-	switch e := e.(type) {
+	known := b.columns.domains.common(e)
+	if d := b.config.Catalog.Definitions.Get(known.OID); d != nil {
+		return b.names.useDomain(d, known.Array)
+	}
+	switch e := e.(type) { // the domains of columns are not followed in all contexts
 	case *ast.Cast:
 		_, domain, _ := b.names.TypeOrDomain(e.Type)
 		return domain

@@ -43,6 +43,9 @@ func (c CollationRef) In(snap *catalog.Snapshot) catalog.Collation {
 		return snap.DefaultCollation()
 	}
 	predefined, _ := catalog.PredefinedCollation(collatefn.NameOf(c.Name))
+	if collatefn.HasCaseRules(c.Name) {
+		predefined.CType = predefined.Locale
+	}
 	return predefined
 }
 
@@ -60,8 +63,13 @@ func (c CollationRef) equals(other CollationRef) bool {
 // predefinedCollation returns the reference to the collation c of schema pg_catalog.
 func (r *Resolver) predefinedCollation(name string, c catalog.Collation) (CollationRef, error) {
 	tag, _ := collatefn.ParseLocale(c.Locale)
-	keepsICUOrder := !r.config.Catalog.Cluster.Has(format.LibcCollations) || r.stored != nil && r.stored.unconverted
-	if c.ICU || tag == "" || keepsICUOrder {
+	snap := r.config.Catalog
+	switch {
+	case tag == "" || r.stored != nil && r.stored.unconverted:
+		return CollationRef{Name: name}, nil
+	case c.ICU && snap.Cluster.Has(format.CaseRules):
+		return CollationRef{Name: collatefn.ICUReference(name)}, nil
+	case c.ICU || !snap.Cluster.Has(format.LibcCollations):
 		return CollationRef{Name: name}, nil
 	}
 	_, err := collatefn.LibcTag(tag)
@@ -165,6 +173,40 @@ func implicitCollation(c expr.Collation) *derivation {
 	return &derivation{collation: CollationRef{c.Name, object.OID(c.OID)}}
 }
 
+// resultRow returns the domains and collations of a statement's result columns.
+func resultRow(items []outputColumn) (row checked.Row) {
+	for i := range items {
+		row.Set(i, items[i].collation.addTo(items[i].known, maxCollatedNesting))
+	}
+	return row
+}
+
+// maxCollatedNesting is the number of levels of anonymous rows in a result column whose fields keep their collations. The number
+// of fields can grow exponentially.
+const maxCollatedNesting = 2
+
+// addTo returns known with the collation d, and with those of the fields on the given number of levels.
+func (d *derivation) addTo(known checked.Domain, levels int) checked.Domain {
+	known.Collation = d.ofArguments()
+	if d == nil || d.fields == nil || levels == 0 {
+		return known
+	}
+	var fields checked.Row
+	for i := range max(len(d.fields), len(known.Fields)) {
+		fields.Set(i, derivationAt(d.fields, i).addTo(known.Fields.At(i), levels-1))
+	}
+	known.Fields = fields.Record().Fields
+	return known
+}
+
+// derivationsOf returns the derivations of the columns of a result of resultRow.
+func derivationsOf(row checked.Row) (list []*derivation) {
+	for _, column := range row {
+		list = append(list, cmp.Or(implicitCollation(column.Collation), rowCollation(derivationsOf(column.Fields))))
+	}
+	return list
+}
+
 // asColumn returns the derivation of a reference to a subquery's column that has the derivation d.
 func (d *derivation) asColumn() *derivation {
 	switch {
@@ -218,36 +260,32 @@ func (c *collationBinder) combine(a, b *derivation) *derivation {
 // It returns the expression to use in place of x.
 func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ expr.Expr, err error) {
 	own := c.inputs
-	if own != nil {
-		if own.explicit && own.conflict != nil {
-			return nil, c.mismatch(own)
-		}
-		switch e.(type) {
-		case *ast.Call, *ast.Binary, *ast.Like:
-			x, err = c.withCType(own, x)
-		}
-		if err != nil {
+	if own != nil && own.explicit && own.conflict != nil {
+		return nil, c.mismatch(own)
+	}
+	switch e.(type) {
+	case *ast.Call, *ast.Binary, *ast.Like, *ast.AnyAll:
+		if x, err = c.withCType(own, x); err != nil {
 			return nil, err
 		}
-		if own.fields == nil && !x.Type().IsCollatable() || own.fields != nil && !x.Type().Is(datum.Record) {
-			own = nil
-		}
+	}
+	if own != nil && (own.fields == nil && !x.Type().IsCollatable() || own.fields != nil && !x.Type().Is(datum.Record)) {
+		own = nil
 	}
 	c.inputs, c.last = c.combine(outer, own), own
 	return x, nil
 }
 
-// withCType restricts a call that classifies characters to ASCII if its arguments have the collation "C". The default
-// collation follows Unicode in every database.
+// withCType makes a call that classifies characters follow the collation of its arguments.
 func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, error) {
-	snap := c.config.Catalog
-	if d == nil || d.unicode || d.conflict != nil || d.collation == (CollationRef{}) {
-		return x, nil
+	var ref CollationRef
+	if d != nil {
+		if d.unicode || d.conflict != nil {
+			return x, nil
+		}
+		ref = d.collation
 	}
-	if locale := d.collation.In(snap).Locale; locale != "C" && locale != "POSIX" {
-		return x, nil
-	}
-	return expr.ForASCII(x)
+	return expr.WithCaseRules(x, ref.In(c.config.Catalog).CaseRules())
 }
 
 // mismatch returns the error for a derivation with a conflict.
@@ -549,7 +587,7 @@ func (c *collationBinder) arrayKeys(operands []expr.Expr) error {
 type QueryColumn struct {
 	session.Column
 	collation *derivation
-	Domain    checked.Domain // set only for a domain that is catalog.ColumnDomain.CheckedOnce
+	Domain    checked.Domain
 }
 
 // SetCollation gives c the collation of the query's column.

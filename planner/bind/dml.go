@@ -54,7 +54,7 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	}
 	isSuffix := b.exprs.avoidArrayCopies(s, q.logical)
 	b.builder.deferPlanning(&root.Stage, q.logical)
-	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Domains: q.domains, ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
+	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Domains: resultRow(sel.items), ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
 }
 
 // limitForRoutine limits a query to the rows that its routine will read, if computing a row has an effect. SELECT INTO then
@@ -107,7 +107,7 @@ func (b *dmlBinder) returning(list []ast.SelectItem, sc *Scope) ([]session.Colum
 	for i := range items {
 		project[i] = items[i].x
 	}
-	return resultColumns(items), resultDomains(items), project, nil
+	return resultColumns(items), resultRow(items), project, nil
 }
 
 // defaultOf returns the default expression of a column. It returns nil for a serial column, whose value comes from

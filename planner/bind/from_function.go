@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -102,6 +103,13 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		}
 		b.names.addFields(r, columns, b.exprs.populatedType(fn))
 		for n := 0; n < len(series) && fields == nil; n++ {
+			expanded, err := b.unnestFields(r, fn, series[n], expr.NewColumn(first+at+n, series[n].Type, name))
+			if err != nil {
+				return nil, err
+			}
+			if expanded {
+				continue
+			}
 			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i], known: b.exprs.seriesDomain(fn, series[n])}
 			if fields := seriesColumnNames(fn.Call, series); fields != nil {
 				c.name = fields[n]
@@ -124,7 +132,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			b.names.noteField(*c.field)
 		}
 	}
-	if len(functions) > 1 || e.Ordinality || len(e.Columns) > 0 { // the whole row is not the function's result
+	if len(rows.Series) > 1 || e.Ordinality || len(e.Columns) > 0 { // the whole row is not the function's result
 		r.currentColumns = nil
 	}
 	if inlined {
@@ -133,6 +141,33 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		return f.add(r, query), nil
 	}
 	return f.add(r, &logical.ComputedRows{Base: first, Stage: rowsFromStage(rows), Outer: l.refs.Outer}), nil
+}
+
+// unnestFields adds a column to r for each field of row, if s unnests one of several arrays and its elements are composite.
+func (b *queryBinder) unnestFields(r *scopeRelation, fn *ast.TableFunc, s *plan.Series, row *expr.Column) (expanded bool, _ error) {
+	if call, ok := fn.Call.(*ast.Call); !ok || call.Name != "unnest" || s.Type.Kind() != datum.KindRecord {
+		return false, nil
+	}
+	const feature = "unnest with several arrays of which one has composite elements"
+	switch stored := b.names.stored; {
+	case stored != nil && stored.unconverted: // the text relies on a single column
+		if stored.bindings != nil {
+			stored.bindings.Unconvertible = feature
+		}
+		return false, nil
+	case stored != nil && stored.recording:
+		if err := b.exprs.config.Catalog.Cluster.Require(format.BoundDefinitions, feature); err != nil {
+			return false, err
+		}
+	}
+	columns, err := b.compositeColumns(fn, row)
+	if err != nil {
+		return false, err
+	}
+	b.exprs.noteResultDomains(columns, fn, s)
+	b.collateResult(columns, s.Type, nil)
+	b.names.addFields(r, columns, s.Type)
+	return true, nil
 }
 
 // collateResult sets the collations of the columns of a function in FROM that returns the type t. The derivation of its

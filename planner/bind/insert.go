@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -226,7 +227,7 @@ func (n *insertBinder) assign(target int, x expr.Expr, row []expr.Expr, value as
 	whole := row[col]
 	if whole == nil {
 		whole = expr.NewConst(datum.Null, c.Type)
-		n.binder.columns.noteDomain(whole, followedDomain(c.Domain))
+		n.binder.columns.noteDomain(whole, checked.OfColumn(c.Domain))
 	}
 	return n.binder.exprs.partAssignment(c, n.stmt.Columns[target], part, whole, x, value, place)
 }

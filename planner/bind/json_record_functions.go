@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
@@ -148,7 +149,7 @@ func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColum
 	c.x, err = expr.NewJSONField(record, f.name, f.typ)
 	if err == nil && f.domain != nil {
 		c.x, err = b.applyDomainChecks(c.x, f.domain)
-		c.known = followedDomain(f.domain)
+		c.known = checked.OfColumn(f.domain)
 	}
 	return c, At(err, f.at)
 }

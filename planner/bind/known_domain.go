@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// Bound expressions have base types, so the binder keeps their domains separately (see package checked). It follows only
-// the domains that are catalog.ColumnDomain.CheckedOnce. An expression that no rule covers has no domain, and is checked.
+// Bound expressions have base types, so the binder keeps their domains separately (see package checked). An
+// expression that no rule covers has no domain, and is checked.
 
 // knownDomains holds the domains of a statement's expressions. The maps are nil until an expression has one.
 type knownDomains struct {
@@ -65,7 +65,7 @@ func (b *ExprBinder) IsChecked(x expr.Expr, d *catalog.ColumnDomain) bool {
 }
 
 // RowScopeWithDomains is like RowScope, for an expression that computes a column from the values of the others. It
-// follows all their domains, which may gain constraints after the expression is stored.
+// follows their domains.
 func RowScopeWithDomains(t *catalog.Table) *Scope {
 	s := RowScope(t)
 	for i := range s.relations[0].columns {
@@ -91,22 +91,14 @@ func commonDomain[T any](list []T, domainOf func(T) checked.Domain) (d checked.D
 	return d
 }
 
-// followedDomain returns d if the binder follows it. d may be nil.
-func followedDomain(d *catalog.ColumnDomain) checked.Domain {
-	if !d.CheckedOnce() {
-		return checked.Domain{}
-	}
-	return checked.OfColumn(d)
-}
-
-// followed is like followedDomain for a domain whose constraints are only in the catalog. The plan depends on them, because a
-// routine may pass its result on.
+// followed returns d, or none if that domain was dropped. The plan depends on the domain's constraints, because a routine may pass
+// its result on.
 func (r *Resolver) followed(d checked.Domain) checked.Domain {
 	if d.OID == 0 {
 		return d
 	}
 	if def := r.config.Catalog.Definitions.Get(d.OID); def != nil {
-		return followedDomain(r.useDomain(def, d.Array))
+		return checked.OfColumn(r.useDomain(def, d.Array))
 	}
 	return checked.Domain{}
 }
@@ -301,7 +293,7 @@ func (n *insertBinder) decodeRules(p *plan.Insert) error {
 // decodeRules calls DecodeRules for the write that applies the assignments.
 func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) error {
 	for i := range a.table.Columns {
-		d := followedDomain(a.table.Columns[i].Domain)
+		d := checked.OfColumn(a.table.Columns[i].Domain)
 		if d.IsZero() {
 			continue
 		}

@@ -116,7 +116,7 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, d *catalog.Definition, call
 			return nil, pgerror.New(pgerror.DuplicateColumn, "column name %q specified more than once", def.Name)
 		}
 		row.Names, row.Types = append(row.Names, def.Name), append(row.Types, t)
-		domains.Returns.Fields.Set(i, followedDomain(domain))
+		domains.Returns.Fields.Set(i, checked.OfColumn(domain))
 	}
 	hasOutput := slices.ContainsFunc(d.Routine.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() })
 	if d.Routine.Returns.Type.Is(datum.Record) && !hasOutput && b.passesDomains(d) { // RETURN converts the fields

@@ -44,7 +44,7 @@ type scopeRelation struct {
 	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
 	wholeRow     *scopeColumn     // for OLD and NEW in a trigger's condition; see triggerRow
 	resultType   datum.Type       // the composite type of a function's rows, if it has one
-	// currentColumns is set for a table in stored text, whose columns are those that existed when the text was stored.
+	// currentColumns is set for a relation in stored text, whose columns are those that existed when the text was stored.
 	// It lists the present columns, which make up the table's whole row.
 	currentColumns []scopeColumn
 	item           *FromItem // set while Bindings are recorded
@@ -116,19 +116,10 @@ func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logi
 		c := &r.columns[i]
 		c.relation = r
 		if c.attr > 0 && !c.hidden {
-			c.known = followedDomain(t.Columns[c.attr-1].Domain)
+			c.known = checked.OfColumn(t.Columns[c.attr-1].Domain)
 		}
 	}
-	if stored := b.names.stored; stored != nil {
-		if !stored.recording && !t.IsView() && len(ref.Columns) == 0 {
-			r.currentColumns = slices.Clone(r.columns)
-		}
-		stored.restoreNames(r, t, ref.Name)
-	}
-	if err := r.rename(ref.Columns, "table"); err != nil {
-		return nil, err
-	}
-	return r, nil
+	return r, b.names.stored.nameColumns(r, t, ref)
 }
 
 func tableColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {

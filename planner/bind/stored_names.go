@@ -119,6 +119,27 @@ func (n *storedNames) currentColumnName(t *catalog.Table, name string) string {
 	return name
 }
 
+// nameColumns gives the columns of r, which is t, the names by which the text refers to them. The whole row also has the columns
+// that were added after the text was stored. n may be nil.
+func (n *storedNames) nameColumns(r *scopeRelation, t *catalog.Table, ref *ast.Table) error {
+	if n != nil && !n.recording {
+		r.currentColumns = slices.Clone(r.columns)
+	}
+	n.restoreNames(r, t, ref.Name)
+	if err := r.rename(ref.Columns, "table"); err != nil {
+		return err
+	}
+	if len(ref.Columns) == 0 {
+		return nil
+	}
+	for _, aliased := range r.columns {
+		if i := slices.IndexFunc(r.currentColumns, func(c scopeColumn) bool { return c.attr > 0 && c.attr == aliased.attr }); i >= 0 && !aliased.hidden {
+			r.currentColumns[i].name = aliased.name
+		}
+	}
+	return nil
+}
+
 // restoreNames gives r, which is t, the name and the columns that it had when the text was stored. n may be nil.
 func (n *storedNames) restoreNames(r *scopeRelation, t *catalog.Table, name ast.TableName) {
 	if n == nil || n.recording {

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -42,7 +43,7 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 			return nil, err
 		}
 		if n.HasDomain {
-			b.dml.columns.noteDomain(s.Value, followedDomain(t.Columns[n.Column].Domain))
+			b.dml.columns.noteDomain(s.Value, checked.OfColumn(t.Columns[n.Column].Domain))
 		}
 		row.set = append(row.set, s)
 	}
@@ -93,7 +94,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	n := &plan.Insert{Table: t, Rows: [][]expr.Expr{row}}
 	for i := range t.Columns {
 		if slices.ContainsFunc(set, func(s ColumnRewrite) bool { return s.Column == i && s.HasDomain }) {
-			n.Domains.Set(i, followedDomain(t.Columns[i].Domain))
+			n.Domains.Set(i, checked.OfColumn(t.Columns[i].Domain))
 		}
 	}
 	b.builder.deferPlanning(&n.Source, q)

@@ -36,14 +36,17 @@ type RoutineScope struct {
 	inlined *inlinedArguments // set if the statement is inlined into another one
 }
 
-// collationOf returns the collation of a variable. Fields have the default collation here, except for those of NEW and
-// OLD.
-func (s *RoutineScope) collationOf(v *plan.Variable) expr.Collation {
+// collationOf returns the collation of a variable or a field that has the given value. It does not know those of the fields of
+// composite types, except for NEW and OLD.
+func (s *RoutineScope) collationOf(v *plan.Variable, value *routine.Value) expr.Collation {
 	if len(v.Path) == 0 {
 		if declared, ok := s.Variables.(routine.Collator); ok && declared.Collation(v.Slot) != nil {
 			return *declared.Collation(v.Slot)
 		}
 		return s.Collation
+	}
+	if value.Type.Collation != nil {
+		return *value.Type.Collation
 	}
 	if s.Trigger != nil && len(v.Path) == 1 && (v.Name == "new" || v.Name == "old") {
 		for i := range s.Trigger.Table.Columns {
@@ -69,7 +72,7 @@ func (s *RoutineScope) Values(dst []datum.Datum, p *plan.Plan) (values []datum.D
 			}
 		}
 		if variableType(v.Type.Type) != want.Type || !routine.SameFields(v.Row(), want.Fields) ||
-			want.Collation != nil && *want.Collation != s.collationOf(want) {
+			want.Collation != nil && *want.Collation != s.collationOf(want, &v) {
 			return dst, false
 		}
 		if !v.Domain().Equal(want.Domain) || want.FieldOf.OID != 0 && want.FieldOf != parent {
@@ -151,7 +154,8 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 	}
 	m.Type, m.Fields = variableType(v.Type.Type), v.Row()
 	m.Domain = v.Domain()
-	m.known = b.names.followed(m.Domain)
+	m.known = b.names.followed(m.Domain.WithoutCollations())
+	m.derivation = cmp.Or(rowCollation(derivationsOf(m.Domain.Fields)), m.derivation)
 	if parent.IsComposite() {
 		m.known = b.names.fieldDomain(parent, checked.Domain{}, 0, m.Path[len(m.Path)-1])
 		if !m.known.IsZero() {
@@ -160,7 +164,7 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		}
 	}
 	if m.Type.IsCollatable() {
-		m.Collation = new(s.collationOf(&m.Variable))
+		m.Collation = new(s.collationOf(&m.Variable, &v))
 		m.derivation = cmp.Or(implicitCollation(*m.Collation), m.derivation)
 	}
 	return m

@@ -201,7 +201,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 		return err
 	}
 	q.Change, q.Hint = p.Root, ast.MaterializedDefault
-	if err := q.setColumns(boundQuery{columns: p.Columns, domains: p.Domains}); err != nil {
+	if err := q.setColumns(boundQuery{columns: p.Columns, domains: p.Domains.WithoutCollations(), collations: derivationsOf(p.Domains)}); err != nil {
 		return err
 	}
 	b.optimizer.AddModifyingCTE(q.CTE)

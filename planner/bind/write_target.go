@@ -122,8 +122,7 @@ func (b *dmlBinder) resolveUpdatableView(v *catalog.Table, ref *ast.Table, verb 
 	if err := w.applyView(s, ref); err != nil {
 		return nil, err
 	}
-	names.restoreNames(w.relation, v, ref.Name)
-	return w, w.relation.rename(ref.Columns, "table")
+	return w, names.nameColumns(w.relation, v, ref)
 }
 
 // singleTable checks whether a view with the query s is automatically updatable. That requires s to read exactly one

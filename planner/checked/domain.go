@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
 // Domain identifies the domain of a value. The zero value means none. As in PostgreSQL, a NULL can have a domain that
@@ -21,6 +22,8 @@ type Domain struct {
 	Array bool // the domain is that of the elements
 	// Fields is for a value of type record, or an array of them. The catalog has the fields of named composite types.
 	Fields Row
+	// Collation is set only for the result columns of a statement, and for the fields of the record variables that receive them.
+	Collation expr.Collation
 }
 
 // OfColumn returns the Domain of a column or an attribute. d may be nil.
@@ -34,12 +37,14 @@ func OfColumn(d *catalog.ColumnDomain) Domain {
 // OfType returns the Domain of a declared type.
 func OfType(t catalog.TypeRef) Domain { return Domain{OID: t.Domain, Array: t.DomainArray} }
 
-// IsZero reports whether neither the value nor one of its fields has a domain.
-func (d Domain) IsZero() bool { return d.OID == 0 && d.Fields == nil }
+// IsZero reports whether neither the value nor one of its fields has a domain or a collation.
+func (d Domain) IsZero() bool {
+	return d.OID == 0 && d.Fields == nil && d.Collation == expr.Collation{}
+}
 
 // Equal reports whether d and other are the same.
 func (d Domain) Equal(other Domain) bool {
-	return d.OID == other.OID && d.Array == other.Array && slices.EqualFunc(d.Fields, other.Fields, Domain.Equal)
+	return d.OID == other.OID && d.Array == other.Array && d.Collation == other.Collation && slices.EqualFunc(d.Fields, other.Fields, Domain.Equal)
 }
 
 // Or returns the Domain of a value that comes from one of two sources.
@@ -51,7 +56,15 @@ func (d Domain) Or(other Domain) Domain {
 }
 
 // WithoutFields returns d without the domains of its fields.
-func (d Domain) WithoutFields() Domain { return Domain{OID: d.OID, Array: d.Array} }
+func (d Domain) WithoutFields() Domain {
+	d.Fields = nil
+	return d
+}
+
+// WithoutCollations returns d without its collation and those of its fields.
+func (d Domain) WithoutCollations() Domain {
+	return Domain{OID: d.OID, Array: d.Array, Fields: d.Fields.WithoutCollations()}
+}
 
 // size returns the number of fields at all levels.
 func (d Domain) size() int {
@@ -71,12 +84,16 @@ func (d Domain) Element() Domain {
 }
 
 // Remaining returns target with the constraints that a value of d must still pass. It omits only those that are
-// catalog.CheckConstraint.CheckedOnce. The others are harmless.
+// catalog.CheckConstraint.CheckedOnce. The others are harmless, unless target is Copied.
 func (d Domain) Remaining(target *catalog.ColumnDomain) *catalog.ColumnDomain {
 	if target == nil || d.OID != target.OID || d.Array != target.Array {
 		return target
 	}
 	rest := *target
+	if rest.Copied {
+		rest.Checks = nil
+		return &rest
+	}
 	rest.Checks = slices.DeleteFunc(slices.Clone(rest.Checks), catalog.CheckConstraint.CheckedOnce)
 	return &rest
 }
@@ -129,6 +146,14 @@ func (r Row) Flat() (flat Row) {
 		flat.Set(i, d.WithoutFields())
 	}
 	return flat
+}
+
+// WithoutCollations applies Domain.WithoutCollations to each element.
+func (r Row) WithoutCollations() (plain Row) {
+	for i, d := range r {
+		plain.Set(i, d.WithoutCollations())
+	}
+	return plain
 }
 
 // maxNestedFields limits the fields of the records within a record, whose number can grow exponentially.

@@ -174,7 +174,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 				next = cloneTable(t)
 			}
 			c = &next.Columns[i]
-			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array}
+			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array, Copied: c.Domain.Copied}
 			if t.IsView() { // a view stores no rows
 				continue
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
+	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -51,7 +52,38 @@ func (b *binder) collationOf(l ast.Locale) (*catalog.Collation, error) {
 	if err == nil && !c.ICU && b.Config.Catalog.Cluster.Has(format.LibcCollations) {
 		c.Tag, err = collatefn.LibcTag(c.Tag)
 	}
+	if err == nil {
+		err = b.setCType(c, cmp.Or(l.CType, l.Locale))
+	}
 	return c, err
+}
+
+// setCType gives c the letters of the locale ctype, or of its own if that is nil. ICU always uses its own.
+func (b *binder) setCType(c *catalog.Collation, ctype *string) error {
+	next := *c
+	next.CType = cmp.Or(c.Locale, "und")
+	if ctype != nil && *ctype != "" && !c.ICU {
+		if len(*ctype) > maxLocale {
+			return pgerror.New(pgerror.InvalidParameterValue, "locale name is too long")
+		}
+		if _, err := collatefn.ParseLocale(*ctype); err != nil {
+			return err
+		}
+		next.CType = *ctype
+	}
+	if b.Config.Catalog.Cluster.Has(format.CaseRules) {
+		*c = next
+	} else if !c.ICU && next.CaseRules() != c.CaseRules() {
+		return b.requireCType(next.CType)
+	}
+	return nil
+}
+
+func (b *binder) requireCType(ctype string) error {
+	if err := b.Config.Catalog.Cluster.Require(format.CaseRules, "LC_CTYPE %q", ctype); err != nil {
+		return err
+	}
+	return nil
 }
 
 // setKeyCollation records the COLLATE clause of an index key whose column and type are set.
@@ -79,13 +111,28 @@ func byteOrderNotice(collation string) plan.Notice {
 // maxLocale is the maximum length of a locale name in bytes.
 const maxLocale = 128
 
-// databaseCollation returns the collation of a new database, or nil if it orders by bytes.
+// databaseCollation returns the collation of a new database, or nil if it orders by bytes and has the letters of Unicode.
 func (b *binder) databaseCollation(l ast.Locale) (*catalog.Collation, error) {
-	c, err := b.collationOf(l)
-	if err != nil || c == nil || c.Tag == "" {
-		return nil, err
+	isSet := func(option *string) bool { return option != nil && *option != "" }
+	if !isSet(l.Locale) && !isSet(l.Collate) {
+		l.Collate = new("C")
 	}
-	return c, nil
+	ctype := cmp.Or(l.CType, l.Locale)
+	if !isSet(ctype) {
+		ctype = new(catalog.UnicodeLocale)
+	}
+	if !b.Config.Catalog.Cluster.Has(format.CaseRules) && textfn.LocaleCaseRules(*ctype, false) == textfn.UnicodeCase {
+		ctype = nil // every database has these rules
+	}
+	l.CType = ctype
+	c, err := b.collationOf(l)
+	switch {
+	case err != nil || c == nil || c.Tag != "":
+		return c, err
+	case ctype == nil || c.CaseRules() == textfn.UnicodeCase:
+		return nil, nil
+	}
+	return c, b.requireCType(*ctype)
 }
 
 // createCollation binds CREATE COLLATION.

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/deparse"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -90,6 +91,9 @@ func (b *binder) convertTogether(wanted func(*bind.Bindings) bool, texts ...cata
 	}
 	stored = make([]*catalog.View, len(texts))
 	for i, text := range texts {
+		if construct := bound[i].Unconvertible; construct != "" {
+			return nil, pgerror.NotSupported("converting a definition that uses %s", construct).WithHint("Create the definition again.")
+		}
 		if stored[i], err = deparse.Store(bound[i], text, b.Binder); err != nil {
 			return nil, err
 		}

@@ -159,7 +159,7 @@ func (b *binder) creationSchema(n ast.TableName) (object.OID, error) {
 	default:
 		id = found.ID
 	}
-	if isSystemSchema(id) {
+	if catalog.IsSystemSchema(id) {
 		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create \"%s.%s\"", b.Names.SchemaName(id), n.Name).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}

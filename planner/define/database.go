@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -49,6 +50,10 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if b.changesSystemSchemas(template) {
+		return nil, pgerror.NotSupported("copying a database that has its own privileges on a system schema").
+			WithHint("Restore the initial privileges in the template, and change them in the copy.")
+	}
 	if err := b.checkNewDatabaseName(s.Name.Name); err != nil {
 		return nil, err
 	}
@@ -89,13 +94,22 @@ func (b *binder) templateNamed(name string) (object.OID, error) {
 // inheritedCollation returns the default collation of a template. A copy cannot have another one, because stored expressions
 // and indexes depend on it.
 func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherited *catalog.Collation, err error) {
-	if d := b.Config.Catalog.Definitions.Get(template); d != nil {
+	snap := b.Config.Catalog
+	if d := snap.Definitions.Get(template); d != nil {
 		inherited = d.Collation
 	}
-	wanted, err := b.collationOf(l)
-	if has := cmp.Or(inherited, &catalog.Collation{Locale: "C"}); err == nil && wanted != nil && wanted.Tag != has.Tag {
-		return nil, pgerror.New(pgerror.InvalidParameterValue, "new collation (%s) is incompatible with the collation of the template database (%s)", wanted.Locale, has.Effective().Locale).
+	has := cmp.Or(inherited, &catalog.Collation{Locale: "C", CType: catalog.UnicodeLocale})
+	incompatible := func(what, wanted, has string) error {
+		return pgerror.New(pgerror.InvalidParameterValue, "new %s (%s) is incompatible with the %[1]s of the template database (%[3]s)", what, wanted, has).
 			WithHint("Omit the locale, or specify TEMPLATE template0.")
+	}
+	wanted, err := b.collationOf(l)
+	if err == nil && wanted != nil && wanted.Tag != has.Tag {
+		return nil, incompatible("collation", wanted.Locale, has.Effective().Locale)
+	}
+	ctype := cmp.Or(l.CType, l.Locale)
+	if ctype != nil && !has.Effective().ICU && textfn.LocaleCaseRules(*ctype, false) != has.CaseRules() {
+		return nil, incompatible("LC_CTYPE", *ctype, cmp.Or(has.CType, has.Locale))
 	}
 	return inherited, err
 }
@@ -126,6 +140,19 @@ func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*p
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
+// changesSystemSchemas reports whether a database has its own privileges on a system schema.
+func (b *binder) changesSystemSchemas(database object.OID) bool {
+	snap := b.Config.Catalog
+	var initial catalog.Snapshot
+	for schema, own := range snap.Entry(database, catalog.DatabaseClass).Columns {
+		id := object.OID(schema)
+		if shared := cmp.Or(snap.Entries.Get(id), initial.Entry(id, catalog.SchemaClass)); !slices.Equal(own, shared.ACL) {
+			return true
+		}
+	}
+	return false
+}
+
 // templateUsed reports whether template1 has other objects or privileges than a new database.
 func (b *binder) templateUsed() bool {
 	template := b.Config.Catalog.DatabaseNamed(catalog.TemplateDatabase)
@@ -134,6 +161,9 @@ func (b *binder) templateUsed() bool {
 	}
 	snap := b.Config.Catalog.ForDatabase(template.OID)
 	public := snap.Schema("public")
+	if b.changesSystemSchemas(template.OID) {
+		return true
+	}
 	if public == nil || !slices.Equal(snap.Entry(public.ID, catalog.SchemaClass).ACL, catalog.PublicSchemaACL()) {
 		return true
 	}
@@ -155,7 +185,7 @@ func NewDatabase(name string, owner object.RoleID) *plan.Plan {
 
 func newDatabase(d catalog.Definition, owner object.RoleID, template object.OID) *plan.Plan {
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}, Template: template}
-	if collation := d.Collation; collation != nil {
+	if collation := d.Collation; collation != nil && collation.Tag != "" {
 		out.Notices = []plan.Notice{byteOrderNotice("locale \"" + collation.Locale + "\"")}
 	}
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}

@@ -70,7 +70,7 @@ func (d *tableBuilder) dividingKey(written *ast.IndexKey, strategy catalog.Divis
 			return k, pgerror.New(pgerror.InvalidObjectDefinition, "cannot use generated column in partition key").
 				WithDetail("Column %q is a generated column.", c.Name).At(written.Position())
 		}
-		hasLocale := c.Collation == "" && c.Type.Kind() == datum.KindText && database != nil && database.Collation != nil
+		hasLocale := c.Collation == "" && c.Type.Kind() == datum.KindText && database != nil && database.Collation != nil && database.Collation.Tag != ""
 		isCollated = isCollated || c.UserCollation != 0 || strategy == catalog.ByRange && (c.Collation != "" && !isCodePointOrder(c.Collation) || hasLocale)
 	}
 	switch {

@@ -8,6 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/extension"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/ast"
@@ -38,6 +40,9 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 		return nil, err
 	}
 	if err := g.bindObjects(); err != nil {
+		return nil, err
+	}
+	if err := g.confineToDatabase(); err != nil {
 		return nil, err
 	}
 	tag := "GRANT"
@@ -144,6 +149,47 @@ func (g *grantBinder) bindObjects() error {
 	return nil
 }
 
+// confineToDatabase moves the new privileges on system schemas from their shared entries to that of the current database.
+func (g *grantBinder) confineToDatabase() error {
+	snap, set := g.binder.Config.Catalog, &g.plan.Change.Set
+	isShared := func(e catalog.Entry) bool { return catalog.IsSystemSchema(e.OID) }
+	if !slices.ContainsFunc(*set, isShared) {
+		return nil
+	}
+	if err := snap.Cluster.Require(format.SystemSchemaGrants, "a privilege on a system schema"); err != nil {
+		return err
+	}
+	database := *snap.Entry(snap.DatabaseOID(), catalog.DatabaseClass)
+	for _, e := range *set {
+		if isShared(e) {
+			database.SetSystemSchemaACL(e.OID, e.ACL)
+		}
+	}
+	*set = append(slices.DeleteFunc(*set, isShared), database)
+	return nil
+}
+
+// revokesFromPublic reports whether the statement takes a privilege away from PUBLIC. No other role has privileges on built-in
+// objects, so there is nothing to revoke from it.
+func (g *grantBinder) revokesFromPublic() bool {
+	return g.Revoke && !g.Option && slices.Contains(g.Roles, privilege.Public)
+}
+
+// rejectExtensionMembers fails if the statement would revoke a privilege on the members of an extension in schema, because they
+// have no access control lists. As in PostgreSQL, they belong to a superuser, so the statement of another role does not affect them.
+func (g *grantBinder) rejectExtensionMembers(schema *catalog.Schema, members string, hasMembers func(*extension.Extension) bool) error {
+	if !g.revokesFromPublic() || !g.actor.Superuser {
+		return nil
+	}
+	for _, x := range bundled.All() {
+		if d := g.binder.Config.Catalog.Extension(x.Name); d != nil && d.Schema == schema.ID && hasMembers(x) {
+			return pgerror.NotSupported("REVOKE on the %s of extension %s", members, x.Name).
+				WithHint("Name the other %s, or move the extension to a schema of its own.", members)
+		}
+	}
+	return nil
+}
+
 // bindAllInSchema binds ALL TABLES, ALL SEQUENCES or ALL ROUTINES IN SCHEMA.
 func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 	if g.stmt.On == ast.OnRoutinesOfSchema {
@@ -152,10 +198,13 @@ func (g *grantBinder) bindAllInSchema(schema *catalog.Schema) error {
 	if g.stmt.On != ast.OnTablesOfSchema {
 		return g.bindAllSequences(schema)
 	}
-	// Only PUBLIC has privileges on system relations, so there is nothing to revoke from another role.
-	fromPublic := g.stmt.Revoke && slices.ContainsFunc(g.stmt.Roles, func(r ast.RoleName) bool { return r.Name == "public" })
-	if fromPublic && isSystemSchema(schema.ID) {
+	if g.revokesFromPublic() && catalog.IsSystemSchema(schema.ID) {
 		return pgerror.NotSupported("REVOKE on tables of schema %s", schema.Name)
+	}
+	selects := g.All || slices.ContainsFunc(g.stmt.Privileges, func(p ast.Privilege) bool { return p.Name == "" || strings.EqualFold(p.Name, "select") })
+	hasViews := func(x *extension.Extension) bool { return selects && x.Name == catalog.StatementsExtension }
+	if err := g.rejectExtensionMembers(schema, "views", hasViews); err != nil {
+		return err
 	}
 	for _, t := range g.binder.Config.Catalog.TablesIn(schema.ID) {
 		if err := g.bindTable(t); err != nil {
@@ -186,6 +235,12 @@ func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 	}
 	if schema.ID == catalog.CatalogSchema {
 		return pgerror.NotSupported("privileges on built-in functions")
+	}
+	hasFunctions := func(x *extension.Extension) bool {
+		return g.stmt.RoutineKind != ast.ProcedureKind && (x.HasOperators || len(x.BuiltinFunctions)+len(x.Functions) > 0)
+	}
+	if err := g.rejectExtensionMembers(schema, "functions", hasFunctions); err != nil {
+		return err
 	}
 	for _, d := range g.binder.Config.Catalog.DefinitionsIn(schema.ID) {
 		if d.Routine == nil || !hasKind(d.Routine, g.stmt.RoutineKind) {

@@ -7,17 +7,11 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/plan"
 )
-
-// isSystemSchema reports whether id is a system schema, in which nothing can be created or changed.
-func isSystemSchema(id object.OID) bool {
-	return id == catalog.CatalogSchema || id == catalog.InformationSchema || id == catalog.ServerSchema
-}
 
 // existingSchema looks up a schema that the statement changes, and requires the current role to own it.
 func (b *binder) existingSchema(name ast.Ident) (*catalog.Schema, error) {
@@ -37,7 +31,7 @@ func (b *binder) setSchemaTarget(kind string, what catalog.QualifiedName, to str
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
 	case schema == nil:
 		return nil, bind.UndefinedSchemaError(to)
-	case isSystemSchema(schema.ID):
+	case catalog.IsSystemSchema(schema.ID):
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to move %s %q to schema %q", kind, what.Name, to).
 			WithDetail("System catalog modifications are currently disallowed.")
 	default:
@@ -101,6 +95,9 @@ func (b *binder) alterSchema(ctx context.Context, s *ast.AlterSchema) (*plan.Pla
 			return nil, err
 		}
 		if len(change.Change.Set) > 0 {
+			if catalog.IsSystemSchema(schema.ID) {
+				return nil, b.Privileges.ErrorOr(pgerror.NotSupported("changing the owner of schema %s", schema.Name))
+			}
 			b.Privileges.RequireCreateSchema()
 		}
 		p.Root = change
@@ -112,7 +109,7 @@ func (b *binder) alterSchema(ctx context.Context, s *ast.AlterSchema) (*plan.Pla
 	switch {
 	case b.Config.Catalog.Schema(next.Name) != nil:
 		return nil, pgerror.New(pgerror.DuplicateSchema, "schema %q already exists", next.Name)
-	case isSystemSchema(schema.ID):
+	case catalog.IsSystemSchema(schema.ID):
 		return nil, requiredBySystem("rename", schema.Name)
 	}
 	if err := checkNewSchemaName(next.Name); err != nil {
@@ -140,7 +137,7 @@ func (b *binder) dropSchema(s *ast.DropSchema) (*plan.Plan, error) {
 			continue
 		case err != nil:
 			return nil, err
-		case isSystemSchema(schema.ID):
+		case catalog.IsSystemSchema(schema.ID):
 			return nil, b.Privileges.ErrorOr(requiredBySystem("drop", schema.Name))
 		}
 		d.addSchema(schema)

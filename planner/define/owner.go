@@ -49,7 +49,7 @@ func (b *binder) allEntries() []*catalog.Entry {
 	snap := b.Config.Catalog
 	all := maps.Collect(snap.Entries.All())
 	add := func(id object.OID, c catalog.ObjectClass) {
-		if all[id] == nil && id != 0 {
+		if all[id] == nil && id != 0 && !catalog.IsSystemSchema(id) { // their privileges are in the entries of the databases
 			all[id] = snap.Entry(id, c)
 		}
 	}
@@ -270,6 +270,9 @@ func (d *dropBuilder) revokeAll(actor *catalog.Actor, e *catalog.Entry, roles []
 		next := *e
 		for _, r := range roles {
 			next.RevokeAll(r)
+		}
+		if e.Class == catalog.DatabaseClass && e.OID != d.Config.Catalog.DatabaseOID() {
+			next.Columns = e.Columns // the system schemas of another database
 		}
 		d.spec.Entries = append(d.spec.Entries, next)
 		return nil

@@ -125,7 +125,7 @@ func (b *binder) publishedSchema(o ast.PublicationObject) (*catalog.Schema, erro
 	schema := snap.Schema(o.Schema)
 	if o.Schema == "" {
 		path := b.Names.SearchPath()
-		i := slices.IndexFunc(path, func(id object.OID) bool { return !isSystemSchema(id) && !snap.TemporarySchema(id) })
+		i := slices.IndexFunc(path, func(id object.OID) bool { return !catalog.IsSystemSchema(id) && !snap.TemporarySchema(id) })
 		if i < 0 {
 			return nil, pgerror.New(pgerror.InvalidSchemaName, "no schema has been selected for CURRENT_SCHEMA")
 		}
@@ -134,7 +134,7 @@ func (b *binder) publishedSchema(o ast.PublicationObject) (*catalog.Schema, erro
 	switch {
 	case schema == nil:
 		return nil, bind.UndefinedSchemaError(o.Schema)
-	case isSystemSchema(schema.ID) || snap.TemporarySchema(schema.ID):
+	case catalog.IsSystemSchema(schema.ID) || snap.TemporarySchema(schema.ID):
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "cannot add schema %q to publication", schema.Name).
 			WithDetail("This operation is not supported for system schemas and temporary schemas.")
 	}

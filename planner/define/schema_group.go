@@ -165,7 +165,7 @@ func (b *binder) optionsAfter(ctx context.Context, schema *catalog.Schema, s *as
 
 // alterSchemaPlacement binds ALTER SCHEMA ... SET or RESET.
 func (b *binder) alterSchemaPlacement(ctx context.Context, schema *catalog.Schema, s *ast.AlterSchema) (*plan.ChangeSchema, error) {
-	if isSystemSchema(schema.ID) || b.Config.Catalog.TemporarySchema(schema.ID) {
+	if catalog.IsSystemSchema(schema.ID) || b.Config.Catalog.TemporarySchema(schema.ID) {
 		return nil, pgerror.NotSupported("the placement of a system or temporary schema")
 	}
 	list, err := b.optionsAfter(ctx, schema, s)

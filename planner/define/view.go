@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -245,8 +246,10 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) err
 		c.Type.Mod = def.Domain.Base.Mod
 	}
 	copied := catalog.Column{Type: c.Type, Domain: of.Domain.Remaining(c.Domain)}
-	if !d.table.IsView() && copied.CheckDomain(d.binder.Env(), datum.Null) != nil { // the domain would reject the NULLs of an outer join
-		c.Domain = nil
+	rejectsNull := !d.table.IsView() && copied.CheckDomain(d.binder.Env(), datum.Null) != nil
+	if rejectsNull && snap.Cluster.Has(format.CopiedDomains) {
+		c.Domain = new(*c.Domain)
+		c.Domain.Copied = true
 	}
 	d.binder.requireTypeUsage(newTypeRef(c.Type, c.Domain))
 	return of.SetCollation(c)

@@ -17,6 +17,8 @@ func localeOption(l *ast.Locale, name string) **string {
 		return &l.Locale
 	case "lc_collate":
 		return &l.Collate
+	case "lc_ctype":
+		return &l.CType
 	case "icu_locale":
 		return &l.ICULocale
 	}
@@ -48,7 +50,7 @@ func (p *parser) createCollation() (ast.Statement, error) {
 	return c, p.expectSymbol(")")
 }
 
-// collationOption parses name = value. LC_CTYPE and VERSION have no effect.
+// collationOption parses name = value. VERSION has no effect.
 func (p *parser) collationOption(c *ast.CreateCollation) error {
 	name, err := p.label()
 	if err != nil {

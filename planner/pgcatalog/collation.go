@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -85,7 +86,7 @@ func (r *rowEmitter) emitCollation(d *catalog.Definition, owner object.RoleID) b
 		r.set("collprovider", text("c"))
 		r.set("collencoding", integer(utf8))
 		r.set("collcollate", locale)
-		r.set("collctype", locale)
+		r.set("collctype", text(cmp.Or(c.CType, c.Locale)))
 	}
 	return r.emit()
 }

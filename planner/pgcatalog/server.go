@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -98,7 +99,7 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 	r.set("datconnlimit", integer(-1))
 	r.set("dattablespace", integer(defaultTablespace))
 	r.set("datcollate", text("C"))
-	r.set("datctype", text("C"))
+	r.set("datctype", text(catalog.UnicodeLocale))
 	if d != nil && d.Collation != nil {
 		c := d.Collation.Effective()
 		if locale := text(c.Locale); c.ICU {
@@ -106,7 +107,7 @@ func (r *rowEmitter) database(oid object.OID, name string) bool {
 			r.set("daticulocale", locale)
 		} else {
 			r.set("datcollate", locale)
-			r.set("datctype", locale)
+			r.set("datctype", text(cmp.Or(c.CType, c.Locale)))
 		}
 	}
 	usual := privilege.ACL{

@@ -120,7 +120,7 @@ type Type struct {
 	catalog.TypeRef
 	// Fields describes a row type. It is nil for other types, and for a record variable that has no value yet.
 	Fields *datum.RowType
-	// FieldDomains has the domains of the fields of a record. See Host.FieldDomain for composite types.
+	// FieldDomains has the domains and collations of the fields of a record. See Host.FieldDomain for composite types.
 	FieldDomains checked.Row
 	// Collation is the declared collation of a variable. If it is nil, the collation of the call's arguments applies.
 	Collation *expr.Collation

@@ -5,6 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/checked"
 )
 
@@ -56,7 +57,12 @@ func (v Value) Field(name string) (field Value, ok bool) {
 	if _, values := v.Datum.Record(); values != nil {
 		d = values[i]
 	}
-	return ValueOf(d, row.Types[i]).WithDomain(v.Type.FieldDomains.At(i)), true
+	known := v.Type.FieldDomains.At(i)
+	field = ValueOf(d, row.Types[i]).WithDomain(known)
+	if known.Collation != (expr.Collation{}) {
+		field.Type.Collation = new(known.Collation)
+	}
+	return field, true
 }
 
 // SameFields reports whether two row types, which may be nil, have the same field names and types.

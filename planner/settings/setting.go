@@ -113,7 +113,7 @@ var byKey = index([]Setting{
 	{Name: "ivfflat.probes", kind: intSetting, Boot: "1", min: 1, max: 32768, Description: noEffect},
 	{Name: "jit", kind: boolSetting, Boot: "off", Description: noEffect},
 	{Name: "lc_collate", context: internalContext, Boot: "C", Description: "The locale by which the database sorts text."},
-	{Name: "lc_ctype", context: internalContext, Boot: "C", Description: "The locale by which the database tells letters and their case."},
+	{Name: "lc_ctype", context: internalContext, Boot: "C.UTF-8", Description: "The locale by which the database tells letters and their case."},
 	{Name: "lc_messages", Boot: "C", Description: noEffect},
 	{Name: "lc_monetary", Boot: "C", Description: "Selects the currency symbol of to_char, which can be none or $."},
 	{Name: "lc_numeric", Boot: "C", check: checkNumericLocale, Description: noEffect},

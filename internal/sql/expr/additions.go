@@ -31,6 +31,7 @@ func additions() []addition {
 		{feature: format.TransactionIDs, functions: append(oidsOf(systemfn.TransactionIDFunctions()), 5099, 5100), // max and min
 			types: []uint32{datum.XID8.OID, datum.XID8Array.OID}},
 		{feature: format.LogicalMessages, functions: oidsOf(systemfn.MessageFunctions())},
+		{feature: format.CaseRules, functions: oidsOf(textfn.LanguageFunctions())},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
 	for _, x := range bundled.All() {

@@ -37,12 +37,26 @@ func SortKeyValue(key Expr, t datum.Type) (Expr, error) {
 	return Coerce(x, t, Assignment)
 }
 
-// ForASCII returns the variant of a call in which only ASCII characters are letters and digits. It returns x itself
-// unless x is a call of a function that classifies characters.
-func ForASCII(x Expr) (Expr, error) {
-	if c, ok := x.(*Call); ok {
-		if variant := builtins().byID[c.Fn.ID+textfn.ASCIIOffset]; variant != nil {
+// WithCaseRules returns the variant of a call that applies the given rules. It returns x itself unless they affect the function
+// that x calls.
+func WithCaseRules(x Expr, rules textfn.CaseRules) (Expr, error) {
+	if rules == textfn.UnicodeCase {
+		return x, nil
+	}
+	variantOf := func(fn *Overload) *Overload {
+		if textfn.CaseRulesOf(fn.ID) != textfn.UnicodeCase {
+			return nil
+		}
+		return builtins().byID[rules.Variant(fn.ID)]
+	}
+	switch c := x.(type) {
+	case *Call:
+		if variant := variantOf(c.Fn); variant != nil {
 			return newCall(variant, c.Args, c.Typ, c.Op)
+		}
+	case *AnyAll:
+		if variant := variantOf(c.Fn); variant != nil {
+			return makeAnyAll(variant, c.Op, c.Left, c.Array, c.All)
 		}
 	}
 	return x, nil

@@ -3,6 +3,7 @@ package expr
 import (
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -212,8 +213,8 @@ func TestBuiltinTablesAreComplete(t *testing.T) {
 	for _, list := range functionTables() {
 		for _, f := range list {
 			key := f.Name + "(" + f.Args + ")"
-			if f.ID > textfn.ASCIIOffset { // a variant has the signature of its original, and is not found by name
-				key += " for ASCII"
+			if rules := textfn.CaseRulesOf(f.ID); rules != textfn.UnicodeCase { // a variant has the signature of its original, and is not found by name
+				key += " for the case rules " + strconv.Itoa(int(rules))
 			}
 			if seen[key] || ids[f.ID] != "" {
 				t.Errorf("%s (%d) twice", key, f.ID)

@@ -168,11 +168,12 @@ func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 		return keyExpr{}
 	}
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 1 && call.Args[0].Type().Kind() == datum.KindText {
-		unicode := call.Fn.ID < textfn.ASCIIOffset // the variants for the collation "C" have the same names
-		switch call.Fn.Name {
-		case "lower":
+		rules := textfn.CaseRulesOf(call.Fn.ID) // the variants of a function have the same name
+		switch unicode := rules == textfn.UnicodeCase; {
+		case !unicode && rules != textfn.ASCIICase: // the frozen table has no rules of languages
+		case call.Fn.Name == "lower":
 			return n.key(keyExpr{Expr: call.Args[0], fold: lower, unicode: unicode})
-		case "upper":
+		case call.Fn.Name == "upper":
 			return n.key(keyExpr{Expr: call.Args[0], fold: upper, unicode: unicode})
 		}
 	}

@@ -99,9 +99,24 @@ var libcName = regexp.MustCompile(`^([a-z]{2})_([A-Z]{2})(\.utf8)?$`)
 // LibcReference returns the stored name of a predefined collation of libc that sorts as in glibc.
 func LibcReference(name string) string { return libcPrefix + name }
 
+// Before format.CaseRules, no collation had the case rules of its language. Later references to one of ICU have a prefix too.
+
+const icuPrefix = "icu:"
+
+// ICUReference returns the stored name of a predefined collation of ICU that converts case as ICU does.
+func ICUReference(name string) string { return icuPrefix + name }
+
+// HasCaseRules reports whether a stored name refers to a collation with the case rules of its locale.
+func HasCaseRules(stored string) bool {
+	return strings.HasPrefix(stored, icuPrefix) || strings.HasPrefix(stored, libcPrefix)
+}
+
 // NameOf returns the name of the predefined collation that a stored name refers to.
 func NameOf(stored string) string {
 	if name, ok := strings.CutPrefix(stored, libcPrefix); ok {
+		return name
+	}
+	if name, ok := strings.CutPrefix(stored, icuPrefix); ok {
 		return name
 	}
 	if !strings.Contains(stored, "_") {

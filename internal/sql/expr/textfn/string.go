@@ -132,17 +132,8 @@ func lower(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
 }
 
 func initcap(env *sqlfn.Env, a datum.Datum) (datum.Datum, error) {
-	inWord := false
-	return env.MapText(a.Text(), caseWork, func(s string) string {
-		return strings.Map(func(r rune) rune {
-			was := inWord
-			inWord = unicode.IsLetter(r) || unicode.IsDigit(r)
-			if was {
-				return unicode.ToLower(r)
-			}
-			return unicode.ToUpper(r)
-		}, s)
-	})
+	next := capitalizer(unicode.ToUpper, unicode.ToLower)
+	return env.MapText(a.Text(), caseWork, func(s string) string { return strings.Map(next, s) })
 }
 
 // meteredRuneOffset is like the function RuneOffset, but charges the work and can be interrupted if n is large.

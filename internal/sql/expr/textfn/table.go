@@ -9,7 +9,7 @@ import (
 
 // Functions returns the definitions of the text, bytea and citext functions.
 func Functions() []sqlfn.Def {
-	return slices.Concat(textFunctions(), citextFunctions(), ASCIIFunctions())
+	return slices.Concat(textFunctions(), citextFunctions(), ASCIIFunctions(), LanguageFunctions())
 }
 
 // textFunctions returns the text and bytea functions, with their OIDs, types and properties from PostgreSQL 15's

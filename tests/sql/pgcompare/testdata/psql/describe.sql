@@ -33,7 +33,7 @@ CREATE POLICY own ON pair FOR SELECT TO reader USING (a > 0);
 \dLS
 \o \a
 \dn+ public
-CREATE DATABASE listed OWNER reader;
+CREATE DATABASE listed OWNER reader TEMPLATE template0 LOCALE 'C';
 \l listed
 DROP DATABASE listed;
 DROP TABLE shelf, pair, late;
