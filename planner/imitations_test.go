@@ -27,7 +27,6 @@ func TestHarmfulImitationsAreRejected(t *testing.T) {
 		{"REVOKE ALL ON ALL TABLES IN SCHEMA pg_catalog FROM ?", "PUBLIC", "r"},
 		{"REVOKE SELECT ON ALL TABLES IN SCHEMA ? FROM PUBLIC", "information_schema", "public"},
 		{"CREATE SCHEMA x; CREATE EXTENSION pgcrypto SCHEMA x; REVOKE ALL ON ALL FUNCTIONS IN SCHEMA x FROM ?", "PUBLIC", "r"},
-		{"COMMENT ON SCHEMA ? IS 'x'", "pg_catalog", "public"},
 		{"ALTER SCHEMA ? OWNER TO r", "information_schema", "x"},
 		{"CREATE INDEX ON t (a) WITH (?)", "require = 'region=eu'", "fillfactor = 70"},
 		{"ALTER INDEX i SET (?)", "require = 'region=eu'", "deduplicate_items = off"},

@@ -37,10 +37,7 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 		return nil, bind.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(id, class)
-	if catalog.IsSystemSchema(id) {
-		return nil, b.Privileges.ErrorOr(pgerror.NotSupported("changing the comment on schema %s", s.Name.Name))
-	}
-	e := *b.Config.Catalog.Entry(id, class)
+	e := *b.sharedEntry(id, class)
 	e.SetComment(c)
 	p.Root = &plan.ChangePrivileges{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
 	return p, nil

@@ -140,13 +140,16 @@ func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*p
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
+// sharedEntry is like catalog.Snapshot.Entry, but ignores the privileges that a database has given to a system schema.
+func (b *binder) sharedEntry(id object.OID, c catalog.ObjectClass) *catalog.Entry {
+	var initial catalog.Snapshot
+	return cmp.Or(b.Config.Catalog.Entries.Get(id), initial.Entry(id, c))
+}
+
 // changesSystemSchemas reports whether a database has its own privileges on a system schema.
 func (b *binder) changesSystemSchemas(database object.OID) bool {
-	snap := b.Config.Catalog
-	var initial catalog.Snapshot
-	for schema, own := range snap.Entry(database, catalog.DatabaseClass).Columns {
-		id := object.OID(schema)
-		if shared := cmp.Or(snap.Entries.Get(id), initial.Entry(id, catalog.SchemaClass)); !slices.Equal(own, shared.ACL) {
+	for schema, own := range b.Config.Catalog.Entry(database, catalog.DatabaseClass).Columns {
+		if !slices.Equal(own, b.sharedEntry(object.OID(schema), catalog.SchemaClass).ACL) {
 			return true
 		}
 	}
