@@ -191,11 +191,16 @@ func testRestoreBuiltInObjects(t *testing.T) {
 	query(t, source, "BACKUP TO '%s'", url)
 
 	conn := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres")
+	const acl = "SELECT nspacl FROM pg_namespace WHERE nspname = 'ssmr'"
+	initial := query(t, conn, acl)
+	query(t, conn, "CREATE ROLE monitor") // the privileges belong to the database, so it needs their roles
 	query(t, conn, "RESTORE DATABASE postgres AS copy FROM '%s'", url)
+	expect(t, conn, acl, initial)
 	query(t, conn, "DROP DATABASE copy")
+	query(t, conn, "DROP ROLE monitor")
 	query(t, conn, "RESTORE FROM '%s'", url)
 	for _, sql := range []string{
-		"SELECT nspacl FROM pg_namespace WHERE nspname = 'ssmr'", "SELECT tableowner FROM pg_tables WHERE tablename = 't'",
+		acl, "SELECT tableowner FROM pg_tables WHERE tablename = 't'",
 		"SELECT rolsuper, rolcanlogin FROM pg_roles WHERE rolname = 'boss'",
 	} {
 		expect(t, conn, sql, query(t, source, "%s", sql))
