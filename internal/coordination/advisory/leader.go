@@ -95,9 +95,14 @@ func (s *leader) recordContact(node object.NodeID, incarnation uint64) *peer {
 		s.peers[node] = p
 	}
 	p.lastContact = now
-	if now.Sub(s.swept) < sweepInterval && !restarted {
-		return p
+	if now.Sub(s.swept) >= sweepInterval || restarted {
+		s.sweep(now)
 	}
+	return p
+}
+
+// sweep drops the sessions and waits whose lease has expired. The caller must hold mu.
+func (s *leader) sweep(now time.Time) {
 	s.swept = now
 	for _, o := range s.table.owners {
 		of := s.peers[o.ID.Node]
@@ -108,7 +113,6 @@ func (s *leader) recordContact(node object.NodeID, incarnation uint64) *peer {
 			s.table.endWait(o)
 		}
 	}
-	return p
 }
 
 // unreportedNodes returns the nodes whose sessions may hold locks that the leader does not know about yet.
@@ -304,7 +308,10 @@ func (s *leader) handleList(ctx context.Context, from object.NodeID, req []byte)
 	term := s.term
 	s.mu.Unlock()
 	s.collectReports(ctx, term)
-	return s.queryHandler(func() any { return s.table.list() })(ctx, from, req)
+	return s.queryHandler(func() any {
+		s.sweep(time.Now()) // no other message may have arrived since the last holder's node failed
+		return s.table.list()
+	})(ctx, from, req)
 }
 
 // queryHandler returns an RPC handler for a query to the leader. The handler calls the given function with mu held,
