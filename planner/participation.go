@@ -39,7 +39,9 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	}
 	// A session that holds advisory locks always uses a transaction. Other sessions may be waiting for those locks,
 	// so if this session waits in turn, deadlock detection needs a transaction ID to identify it.
-	alone := s.statementIsAlone() && !s.advisory.HoldsAny() && !s.temporary.CausesOnCommitAction(p)
+	// A closing session is exempt: nothing would commit its transaction, and its waits have a timeout.
+	needsID := s.advisory.HoldsAny() && !s.conn.Closed
+	alone := s.statementIsAlone() && !needsID && !s.temporary.CausesOnCommitAction(p)
 	s.frame.InStep = false
 	switch mode := p.TransactionMode(); {
 	case mode == plan.Standalone:

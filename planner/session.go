@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/planner/calls"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/pgcatalog"
 	"github.com/ssmr/ssmr/planner/plan"
 	"github.com/ssmr/ssmr/planner/planning"
@@ -43,6 +44,7 @@ type Session struct {
 	frame   sessionenv.Frame
 	batch   batch
 	tx      txnblock.Block
+	owner   txn.Owner
 	endCall func() // the result of beginCall; stored so that it is allocated only once
 
 	catalog  sessionenv.Catalog
@@ -186,7 +188,8 @@ var (
 	errIdle              = pgerror.New(pgerror.IdleSessionTimeout, "terminating connection due to idle-session timeout")
 )
 
-// Close ends the session.
+// Close ends the session. It drops the temporary objects before it releases the advisory locks, as PostgreSQL does, so the
+// next holder of a lock does not find them.
 func (s *Session) Close() {
 	if s.conn.Closed {
 		return
@@ -198,9 +201,13 @@ func (s *Session) Close() {
 	if err := s.temporary.Close(); err != nil {
 		s.backend.cfg.Logger.Warn("could not drop temporary tables", "schema", s.names.TempSchema, "reason", err)
 	}
+	s.rollback() // the drop may have run user-defined functions, which begin a transaction
 	s.advisory.Close()
 	s.channels.Close()
 	s.replication.Close()
+	if n := s.owner.Close(); n > 0 {
+		s.backend.cfg.Logger.Error("rolled back transactions that a session left open", "pid", s.conn.PID, "count", n)
+	}
 	s.logOut()
 	s.backend.activities.Unregister(s.conn.Activity)
 	s.statements.Close()
@@ -217,7 +224,7 @@ func (s *Session) refreshSettings() {
 		Generated: s.sequences.Note, Sequences: &s.sequences, BuildProgress: s.conn.Activity.SetBuildProgress, Statement: s.startingStatement,
 		WaitsAs: s.advisory.SetTransaction, JobProgress: s.conn.Activity.SetJobProgress, Jobs: s.backend.jobs,
 		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(), Metered: &s.metered,
-		Database: s.catalog.Database, Routines: &s.routines, Roles: &s.roles, OpenTransition: s.routines.OpenTransition,
+		Database: s.catalog.Database, Routines: &s.routines, Roles: &s.roles, OpenTransition: s.routines.OpenTransition, Owner: &s.owner,
 		Notice: func(m plan.Notice) {
 			s.conn.SendNotice(sessionenv.SeverityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},

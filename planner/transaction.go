@@ -31,6 +31,7 @@ func (s *Session) enterBlock() {
 func (s *Session) beginTxn(options txn.Options) *txn.Transaction {
 	options.Memory, options.Actor, options.Database = s.conn.Memory, s.identity.Actor, s.catalog.Database
 	options.Disk, options.HoldsAdvisoryLocks = s.conn.Disk, s.advisory.HoldsAny
+	options.Owner = &s.owner
 	txn := s.backend.deps.Executor.Begin(options)
 	s.advisory.SetTransaction(txn.ID())
 	s.conn.Activity.SetTransaction(txn.ID())

@@ -26,7 +26,7 @@ func (sc *Scanner) ExplainStage(ctx context.Context, s plan.Stage) error {
 // reference table.
 func (sc *Scanner) ExplainAccess(ctx context.Context, a *plan.Access, alone, copied bool) error {
 	if a.Entries != nil && sc.Tx == nil && sc.Snapshot == nil && sc.Settings.MaxStaleness == 0 { // the statement would run in a transaction
-		sc.Tx = sc.svc.deps.Txns.Begin(txn.Options{Memory: sc.Settings.Memory, Actor: sc.Settings.Actor})
+		sc.Tx = sc.svc.deps.Txns.Begin(txn.Options{Memory: sc.Settings.Memory, Actor: sc.Settings.Actor, Owner: sc.Settings.Owner})
 		defer func() {
 			sc.Tx.Rollback()
 			sc.Tx = nil

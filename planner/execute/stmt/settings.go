@@ -56,6 +56,8 @@ type Settings struct {
 	// Memory is the session's account, which is charged for all memory that a statement holds. If it is nil, there
 	// is no limit.
 	Memory *memory.Account
+	// Owner tracks the transactions that statements begin for themselves. It may be nil.
+	Owner *txn.Owner
 	// Reserve charges Memory for values that expressions create (expr.Env.Reserve). The charges accumulate in
 	// Values, which is released before each row. An operator that keeps a value longer must charge for it
 	// separately.

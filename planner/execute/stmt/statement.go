@@ -208,7 +208,7 @@ func (st *Statement) BeginOwnTxn(level txn.Isolation) {
 	st.Tx = st.txns.Begin(txn.Options{
 		Autocommit: true, Isolation: level, Recording: st.recording, LosesDeadlocks: txn.ShouldLoseDeadlocks(st.Settings.Restarts),
 		Database: st.Settings.Database, Memory: st.Settings.Memory, Disk: st.Settings.Disk, Actor: st.Settings.Actor, LockTimeout: st.Settings.LockTimeout,
-		DelegatedCommit: st.Settings.DelegatedCommit,
+		DelegatedCommit: st.Settings.DelegatedCommit, Owner: st.Settings.Owner,
 	})
 	if st.Settings.IsDelegated() {
 		st.Tx.Locality = st.ownLocality

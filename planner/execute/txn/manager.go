@@ -36,6 +36,8 @@ type Manager struct {
 
 	latestPublications atomic.Pointer[changelist.Publications]
 
+	open             atomic.Int64 // see Open
+	leaked           atomic.Int64 // see Leaked
 	spills           atomic.Int64 // evictions from read/write sets
 	bulkCommits      atomic.Int64 // transactions that have committed spilled writes
 	referenceCommits atomic.Int64 // transactions that have written the copies of reference tables

@@ -61,6 +61,8 @@ type Options struct {
 	Database object.OID
 	// HoldsAdvisoryLocks reports whether the session holds an advisory lock. It is nil unless a session begins the transaction.
 	HoldsAdvisoryLocks func() bool
+	// Owner ends the transaction if it is still open at the end of its session. It may be nil.
+	Owner *Owner
 
 	// Autocommit is true if a statement starts the transaction for itself. If it is serializable, a conflict then
 	// restarts the statement, because the client has not seen any of its reads.
@@ -145,6 +147,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	}
 	t.Schema = SchemaChanges{mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, locks: locks, tables: tables}
 	t.Separations = Separations{mgr: mgr, opts: &t.opts, state: state, catalogs: catalogs, memory: memory, tables: tables, schema: &t.Schema}
+	t.register()
 	return t
 }
 
@@ -167,6 +170,9 @@ func (t *Transaction) Unlock() { t.tables.UnlockAll() }
 
 // end releases all resources of the transaction.
 func (t *Transaction) end() {
+	if !t.state.Ended {
+		t.unregister()
+	}
 	t.state.Ended = true
 	if t.Schema.catalogTxn != nil {
 		t.Schema.catalogTxn.Rollback()
