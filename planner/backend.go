@@ -208,6 +208,15 @@ func (b *Backend) temporarySchema(pid uint32) string {
 	return fmt.Sprint(catalog.TemporaryPrefix, pid, "_", b.incarnation())
 }
 
+// ParseTemporarySchema returns the process ID of the session that has created a schema, and the incarnation of its node. ok is false
+// if the schema is not temporary.
+func ParseTemporarySchema(name string) (pid uint32, incarnation string, ok bool) {
+	rest, found := strings.CutPrefix(name, catalog.TemporaryPrefix)
+	number, incarnation, _ := strings.Cut(rest, "_")
+	parsed, err := strconv.ParseUint(number, 10, 32)
+	return uint32(parsed), incarnation, found && err == nil
+}
+
 func (b *Backend) incarnation() string { return strconv.FormatInt(b.started.UnixMilli(), 36) }
 
 // DropTemporary drops orphaned temporary tables. A table is orphaned if its node crashed while the session was open,
@@ -218,9 +227,7 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended
 	var failures []error
 	for _, schema := range schemas {
-		number, found := strings.CutPrefix(schema.Name, catalog.TemporaryPrefix)
-		number, since, _ := strings.Cut(number, "_")
-		if pid, err := strconv.ParseUint(number, 10, 32); !found || err != nil || !own(uint32(pid)) || since == b.incarnation() && open[uint32(pid)] {
+		if pid, since, ok := ParseTemporarySchema(schema.Name); !ok || !own(pid) || since == b.incarnation() && open[pid] {
 			continue
 		}
 		if err := b.withInternalSession(schema.Database, 0, func(s *Session) error { return s.temporary.DropSchema(ctx, schema.Name) }); err != nil {

@@ -109,6 +109,7 @@ type storeParts struct {
 type replicaParts struct {
 	host     *replication.Host
 	manager  *replicas.Manager
+	services *replicaServices
 	comparer *checksums.Comparer
 	service  *service.Service
 	client   *partitions.Client

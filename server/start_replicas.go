@@ -132,6 +132,7 @@ func (n *Node) bootReplicas() error {
 		host: n.replicas.host, transport: n.peers.Transport, partitions: n.replicas.service, partitionClient: n.replicas.client,
 		oracleClient: n.view.Oracle, oracleConfig: n.oracleConfig(),
 	}
+	n.replicas.services = services
 	n.life.onClose("oracle", func() error { services.closeOracle(); return nil })
 	n.replicas.manager = replicas.NewManager(replicas.Config{
 		Node: n.cfg.Node, DataDirID: n.dir.Identity().DataDirID, Host: n.replicas.host, Catalog: n.view.Cache, Services: services, Logger: n.log.With("part", "replicas"),

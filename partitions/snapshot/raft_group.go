@@ -47,6 +47,7 @@ func (src *Source) pinOwnReplicas(ctx context.Context, wanted []object.Partition
 		}
 		s.parts[wanted[i]] = &snapshotPartition{pinned: pinned, local: state}
 	}
+	src.privatePins.Add(int64(len(s.parts)))
 	return s
 }
 

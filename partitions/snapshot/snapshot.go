@@ -147,6 +147,7 @@ func (s *sharedSnapshot) unpin(src *Source) {
 	for _, part := range s.parts {
 		if part.local != nil {
 			part.local.Close()
+			src.privatePins.Add(-1)
 		} else {
 			src.unpinLater(part.pinned.Pin)
 		}

@@ -28,7 +28,11 @@ type Source struct {
 	delays          transport.RoundTrips
 	snapshotBatcher snapshotBatcher
 	unpins          pendingUnpins
+	privatePins     atomic.Int64
 }
+
+// PrivatePins returns the number of states that open snapshots have borrowed from Local.
+func (src *Source) PrivatePins() int { return int(src.privatePins.Load()) }
 
 // Local lends the states of this node's own replicas. Unlike a pin, such a state has no ID, and no other node can read it.
 type Local interface {

@@ -50,6 +50,7 @@ func Prepare(t harness.Reporter, n int, args ...string) *Cluster {
 		time.Sleep(discardTime)
 	})
 	c.Cluster = harness.PrepareOn(platform{c}, t, dir, n, args...)
+	t.Cleanup(c.checkLeftovers) // runs before the nodes are killed
 	return c
 }
 

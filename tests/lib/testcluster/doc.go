@@ -26,6 +26,9 @@
 //
 // # Rules
 //
+// When a test ends, its clients are disconnected. The test fails unless the running nodes then release all transactions, locks,
+// snapshots and temporary objects.
+//
 // The order of goroutines stays random, so a test that fails only sometimes has found a race. Inside Run, a test cannot
 // call t.Run, t.Parallel or synctest.Wait. A goroutine that waits for a sync.Mutex
 // stops the clock, which Run reports. Use package sleeplock for a lock whose holder waits, and harness.CopyFrom

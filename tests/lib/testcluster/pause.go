@@ -1,6 +1,7 @@
 package testcluster
 
 import (
+	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -16,6 +17,7 @@ type Pause struct {
 	node     *harness.Node       // set before reached is closed
 	reached  chan struct{}
 	resumed  chan struct{}
+	resume   sync.Once
 }
 
 // PauseAt holds the first goroutine of any node that reaches a step, such as "after Depart", until Resume or until its node
@@ -42,8 +44,8 @@ func (p *Pause) Wait() *harness.Node {
 	return p.node
 }
 
-// Resume lets the goroutine continue. It may be called only once.
-func (p *Pause) Resume() { close(p.resumed) }
+// Resume lets the goroutine continue.
+func (p *Pause) Resume() { p.resume.Do(func() { close(p.resumed) }) }
 
 // reachPause returns the Pause that holds a node at a point, or nil.
 func (c *Cluster) reachPause(n *harness.Node, point crashpoint.Point) *Pause {
