@@ -60,7 +60,7 @@ func (b build) job(snap *catalog.Snapshot) Job {
 	return j
 }
 
-// builds lists the indexes and foreign keys that the catalog marks as being built. Two simultaneous runs are harmless: both check
+// builds lists the indexes and foreign keys that the catalog marks as being built. Simultaneous runs are harmless: all check
 // all rows in transactions, and the first to finish decides the outcome.
 func (d *Dependencies) builds(context.Context) (list []Job, _ error) {
 	snap := d.Catalog.Catalog()

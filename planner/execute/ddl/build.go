@@ -160,12 +160,16 @@ func newConstraintOIDs(wanted, t *catalog.Table) map[object.OID]bool {
 }
 
 func (dx *executor) buildOnce(ctx context.Context, t *catalog.Table, own map[object.OID]bool, progress *buildProgress) (err error) {
-	if dx.isConcurrent() {
+	if !dx.isConcurrent() && anyIndex(t, own, func(x *catalog.Index) bool { return x.Phase != "" }) { // another session is dropping it
+		return routing.ErrSchemaChanged()
+	}
+	// If one run of the build has begun to remove an index and another has revived it, partitions may still accept writers that
+	// create no entries.
+	wasRevived := dx.Tx == nil && anyIndex(t, own, func(x *catalog.Index) bool { return x.Building && x.CompatibleRevision != 0 })
+	if dx.isConcurrent() || wasRevived {
 		if t, err = dx.enlistWriters(ctx, t, own); err != nil {
 			return err
 		}
-	} else if anyIndex(t, own, func(x *catalog.Index) bool { return x.Phase != "" }) { // another session is dropping it
-		return routing.ErrSchemaChanged()
 	}
 	c := &constraint.Set{Table: t}
 	var local []catalog.Index
@@ -274,5 +278,5 @@ func (dx *executor) buildLocalIndexes(ctx context.Context, wanted, t *catalog.Ta
 	if err = cmp.Or(context.Cause(ctx), err); err == nil {
 		return nil
 	}
-	return dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own}, err)
+	return dx.rollBackBuild(ctx, &addedConstraints{table: t.OID, made: own, dropsValid: true}, err)
 }

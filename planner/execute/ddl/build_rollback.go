@@ -25,6 +25,9 @@ type addedConstraints struct {
 	made       map[object.OID]bool // indexes and foreign keys that the statement created
 	checked    []object.OID        // existing ones that the statement validates
 	concurrent bool                // the removal must let transactions with older plans continue
+	// dropsValid is true if the statement is building local indexes that are already valid in the catalog. Otherwise a valid
+	// index was completed by another session.
+	dropsValid bool
 }
 
 // all returns the OIDs of both kinds.
@@ -37,6 +40,9 @@ func (a *addedConstraints) all() map[object.OID]bool {
 	return own
 }
 
+// isCompleted reports whether an index must stay although the statement has failed.
+func (a *addedConstraints) isCompleted(x *catalog.Index) bool { return !x.Building && !a.dropsValid }
+
 // removeFrom returns a copy of t without the added constraints, or nil if there is nothing to remove. A constraint
 // that another session has completed in the meantime is kept, because that session relies on it.
 func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
@@ -45,8 +51,7 @@ func (a *addedConstraints) removeFrom(t *catalog.Table) *catalog.Table {
 	}
 	next := *t
 	next.Indexes = slices.DeleteFunc(slices.Clone(t.Indexes), func(x catalog.Index) bool {
-		isOwnLocal := a.made[x.OID] && !x.Global() // it is valid before buildLocalIndexes has ended
-		return isDropped(x.OID, x.Building || isOwnLocal)
+		return isDropped(x.OID, !a.isCompleted(&x))
 	})
 	next.ForeignKeys = slices.DeleteFunc(slices.Clone(t.ForeignKeys), func(k catalog.ForeignKey) bool { return isDropped(k.OID, k.Building) })
 	if len(next.Indexes) == len(t.Indexes) && len(next.ForeignKeys) == len(t.ForeignKeys) {
@@ -83,10 +88,7 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 		waiting, stop := interrupt.WithGracePeriod(ctx, rollbackGrace)
 		defer stop()
 		if a.concurrent {
-			// retireIndexes would also remove a local index that another session completes while it waits.
-			if len(a.made) > 0 || anyIndex(t, a.all(), (*catalog.Index).Global) {
-				_ = dx.retireIndexes(waiting, t, a.all()) // after an error, they are removed at once
-			}
+			_ = dx.retireIndexes(waiting, t, a.all(), a.isCompleted) // after an error, they are removed at once
 		} else if release, err := dx.lock(waiting, inMode(catalog.LockModeOfChange(t, a.removeFrom(t)), t)); err == nil {
 			defer release()
 		}
@@ -104,6 +106,7 @@ func (dx *executor) rollBackBuild(ctx context.Context, a *addedConstraints, fail
 		if !routing.NotExecuted(err) {
 			if len(a.made) > 0 {
 				failure = errBuildNotRolledBack(failure)
+				a.dropsValid = false // the client is told to check the table, and may rely on a valid index that it finds
 			}
 			break
 		}

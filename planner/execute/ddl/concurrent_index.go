@@ -82,7 +82,8 @@ func (dx *executor) dropConcurrently(ctx context.Context, t *catalog.Table, own 
 	if err != nil {
 		return err
 	}
-	if err = dx.retireIndexes(ctx, first, own); err == nil {
+	isRebuilt := func(x *catalog.Index) bool { return x.Global() && !x.Building }
+	if err = dx.retireIndexes(ctx, first, own, isRebuilt); err == nil {
 		return nil
 	}
 	if !slices.ContainsFunc(before, func(x catalog.Index) bool { return x.Building }) {
@@ -98,12 +99,12 @@ func (dx *executor) dropConcurrently(ctx context.Context, t *catalog.Table, own 
 		WithHint("Repeat the statement with IF EXISTS.")
 }
 
-// retireIndexes takes indexes through their remaining phases, and removes them. It stops if a global one has become valid.
-func (dx *executor) retireIndexes(ctx context.Context, t *catalog.Table, own indexSet) error {
+// retireIndexes takes indexes through their remaining phases, and removes them. It stops if one of them must stay.
+func (dx *executor) retireIndexes(ctx context.Context, t *catalog.Table, own indexSet, mustStay func(*catalog.Index) bool) error {
 	var loop retry.Loop
 	for len(indexesOf(t, own)) > 0 {
 		ctx := loop.Attempt(ctx)
-		if anyIndex(t, own, func(x *catalog.Index) bool { return x.Global() && !x.Building }) {
+		if anyIndex(t, own, mustStay) {
 			return routing.ErrSchemaChanged()
 		}
 		next, err := dx.takeStep(ctx, t, own, func(t *catalog.Table) *catalog.Table { return retired(t, own) })

@@ -74,3 +74,40 @@ func testFailedResumedBuildKeepsCompletedConstraint(t *testing.T) {
 	s.want(isValid, "t")
 	s.want("INSERT INTO item VALUES (2, 'a')", "23P01")
 }
+
+// A session is cut off during its build, and cannot roll it back. It tells its client that the index may stay. When its node returns,
+// the rollback must keep the index that the other nodes have completed.
+func TestCutOffSessionKeepsCompletedIndex(t *testing.T) {
+	for name, build := range map[string]struct{ step, sql string }{
+		"resumed by another node": {"before Prepare", "ALTER TABLE item ADD CONSTRAINT built EXCLUDE (regexp_replace(name, 'x', '') WITH =)"},
+		"built by the partitions": {"before BuildIndex", "CREATE INDEX built ON item (name)"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) {
+				c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+				c.Settle()
+				followers := c.Others(c.Leader(1))
+				s := session{T: t, node: followers[0]}.another()
+				s.exec("CREATE TABLE item (id int PRIMARY KEY, name text); INSERT INTO item VALUES (1, 'a')")
+				c.Settle()
+
+				pause := c.PauseAt(build.step)
+				owner := session{T: t, node: followers[1]}.another()
+				owner.exec("SET statement_timeout = '20s'")
+				result := owner.start(build.sql)
+				pause.Wait()
+				c.Network.Split(followers[1].Name)
+				const isValid = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('built')"
+				time.Sleep(30 * time.Second)
+				s.await(isValid, "t")
+				pause.Resume()
+				if code := <-result; code != "40003" {
+					t.Errorf("the statement returned %q, want 40003", code)
+				}
+				c.Network.Heal(true)
+				time.Sleep(20 * time.Second) // the rollback reaches the oracle
+				s.want(isValid, "t")
+			})
+		})
+	}
+}
