@@ -2,6 +2,7 @@ package purge
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"testing"
@@ -31,14 +32,18 @@ func (s *fakeStore) SetNodeRecord(name string, value []byte) error {
 
 // growingLog applies one entry per second.
 type growingLog struct {
-	start time.Time
-	lags  []uint64 // for each call of DiscardLog, the number of applied entries that it kept
+	failures int // the number of calls of DiscardLog that fail
+	start    time.Time
+	lags     []uint64 // for each call of DiscardLog, the number of applied entries that it kept
 }
 
 func (l *growingLog) AppliedIndex() uint64 { return uint64(time.Since(l.start) / time.Second) }
 
 func (l *growingLog) DiscardLog(_ context.Context, through uint64) error {
 	l.lags = append(l.lags, l.AppliedIndex()-through)
+	if len(l.lags) <= l.failures {
+		return errors.New("a newer snapshot exists")
+	}
 	return nil
 }
 
@@ -75,6 +80,22 @@ func TestFailedPurgeIsRetried(t *testing.T) {
 		state, _ := runFor(48*time.Hour, 48*time.Hour, true, errors.New("failed"))
 		if n := len(state.purges); n < 100 {
 			t.Errorf("%d attempts", n)
+		}
+	})
+}
+
+func TestFailedDiscardOfLogIsRetried(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		due := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()))
+		log := &growingLog{start: time.Now(), failures: 2}
+		ctx, stop := context.WithTimeout(t.Context(), time.Hour)
+		defer stop()
+		Run(ctx, Config{
+			Interval: 24 * time.Hour, Needed: func() bool { return true }, Logs: func() []Log { return []Log{log} },
+			State: &fakeStore{records: map[string][]byte{dueRecord: due}}, LogStore: &fakeStore{}, PurgeFiles: func() {}, Logger: slog.New(slog.DiscardHandler),
+		})
+		if n := len(log.lags); n != 3 {
+			t.Errorf("%d attempts in an hour, want two failures and one success", n)
 		}
 	})
 }
