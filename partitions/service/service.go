@@ -166,6 +166,7 @@ func (s *Service) locksOf(g object.RaftGroupID) *raftGroupLocks {
 	t := s.rowLocks[g]
 	if t == nil {
 		t = &raftGroupLocks{Table: rowlocks.Table{Base: uint64(g) << rowlocks.BaseShift}, service: s, checkpointing: make(chan struct{}, 1)}
+		t.OnViolation = func(err error) { s.cfg.Logger.Error("row lock table violated an invariant", "group", g, "error", err) }
 		s.rowLocks[g] = t
 	}
 	return t

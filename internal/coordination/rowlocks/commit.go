@@ -1,6 +1,7 @@
 package rowlocks
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -31,11 +32,17 @@ func (t *Table) BeginCommit(r *Request) bool {
 // CommitTerm returns the term in which BeginCommit accepted the request.
 func (r *Request) CommitTerm() uint64 { return r.commitTerm }
 
-// EndCommit must be called after each BeginCommit that returned true.
+// EndCommit must be called once after each BeginCommit that returned true.
 func (t *Table) EndCommit(r *Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.commitOf.commits--
+	o := r.commitOf
+	if o == nil || o.commits <= 0 { // a decrement would leave another commit's locks unprotected
+		t.reportViolation(fmt.Errorf("transaction %v has ended a commit that is not in flight", r.Owner), t.owners[r.Owner])
+		return
+	}
+	o.commits--
+	r.commitOf = nil
 }
 
 // Abandon releases the locks of a transaction whose session has ended it. If the transaction may still commit,
@@ -92,7 +99,7 @@ func (t *Table) Inherit(requests []*Request) {
 func (t *Table) inherit(requests []*Request) {
 	for _, r := range requests {
 		t.enter(r)
-		t.grant(r)
+		t.grantOverHolders(r)
 		switch {
 		case r.by == nil:
 			go func() {

@@ -96,17 +96,14 @@ func (t *Table) Seize(r *Request) {
 		})
 	}
 	for o, ids := range lost {
-		t.revocations.Add(1)
-		t.tickets++
-		// The owner is not told. It learns of the loss from the changed grant, at its next request or at its commit.
-		o.number, o.carried = t.tickets, command.LockGrant{}
+		t.invalidateGrant(o)
 		if !o.lockDependent {
 			o.removeObjects(ids, len(o.objects))
 			t.dropNamedRanges(o, ids)
 		}
 	}
 	t.noteDrained()
-	t.grant(r)
+	t.grantOverHolders(r)
 }
 
 // lockedIn returns the objects within spans that have an entry in the lock table.

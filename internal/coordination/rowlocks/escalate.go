@@ -51,7 +51,7 @@ func (t *Table) Escalate(r *Request) (kept []int) {
 	r.IDs, r.Spans = []object.ID{ids[0]}, r.ranges
 	// The range replaces the locks within one critical section, and covers every lock that is dropped. No waiter needs to be
 	// woken, and the transaction keeps its grant.
-	t.grant(r)
+	t.grantOverHolders(r)
 	replaced := make([]object.ID, 0, len(ids))
 	for i, id := range ids {
 		if r.covers(id) {

@@ -2,6 +2,7 @@ package rowlocks
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,9 @@ import (
 type Table struct {
 	// Base is added to every LockGrant.Number, so that grants from different lock tables do not collide.
 	Base uint64
+	// OnViolation, if not nil, is told of a broken invariant. The table has then invalidated the lock grants of the transactions
+	// involved, so that their commits fail. The callback must not use the table.
+	OnViolation func(error)
 
 	// bulkMu is acquired before mu by operations on many objects. Small operations therefore wait for at most one
 	// large one.
@@ -359,11 +363,42 @@ func (t *Table) dropIfUnused(id object.ID, l *objectLock) {
 	}
 }
 
+// grant grants a request that no holder blocks.
 func (t *Table) grant(r *Request) {
+	overridden := t.grantOverHolders(r)
+	if len(overridden) == 0 {
+		return
+	}
+	err := fmt.Errorf("transaction %v was granted a lock that conflicts with one of %v", r.Owner, overridden[0].id)
+	t.reportViolation(err, append(overridden, r.by)...)
+}
+
+// reportViolation makes the commits of transactions fail, and calls OnViolation. It ignores nil owners.
+func (t *Table) reportViolation(err error, owners ...*lockOwner) {
+	for _, o := range owners {
+		if o != nil {
+			t.invalidateGrant(o)
+		}
+	}
+	if t.OnViolation != nil {
+		t.OnViolation(err)
+	}
+}
+
+// invalidateGrant gives a transaction a new lock grant. The transaction is not told. It learns of the loss from the changed grant,
+// at its next request or at its commit.
+func (t *Table) invalidateGrant(o *lockOwner) {
+	t.revocations.Add(1)
+	t.tickets++
+	o.number, o.carried = t.tickets, command.LockGrant{}
+}
+
+// grantOverHolders grants a request unconditionally. It returns the transactions that hold a conflicting lock on one of its objects.
+func (t *Table) grantOverHolders(r *Request) (overridden []*lockOwner) {
 	r.state = isGranted
 	if r.Mode == command.ForUniqueCheck && r.by != nil {
 		t.forget(r.by)
-		return
+		return nil
 	}
 	objects := r.IDs
 	if r.Escalates() {
@@ -372,6 +407,11 @@ func (t *Table) grant(r *Request) {
 	for _, id := range objects {
 		l := t.lock(id)
 		l.countPass(r)
+		for _, h := range l.holds {
+			if conflict(r.by, r.Mode, h.by, h.mode) {
+				overridden = append(overridden, h.by)
+			}
+		}
 		if r.by == nil {
 			l.commands[r.Mode]++
 			continue
@@ -391,6 +431,7 @@ func (t *Table) grant(r *Request) {
 		r.by.addCopies(t.splitSides...)
 	}
 	r.issuedGrant = t.grantOf(r.by)
+	return overridden
 }
 
 // enqueue adds r to the wait queues.
