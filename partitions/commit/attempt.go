@@ -95,6 +95,13 @@ func (x *attempt) report(f func(*twophase.Attempt)) {
 	var buf [8]twophase.Step
 	x.mu.Lock()
 	f(x.protocol)
+	if err := x.protocol.Err(); err != nil {
+		x.unregister()
+		x.mu.Unlock()
+		x.c.cfg.Logger.Error("abandoning a two-phase commit", "transaction", x.id, "error", err)
+		x.releaseCaller()
+		return
+	}
 	steps := x.protocol.AppendSteps(buf[:0])
 	if d := x.protocol.Decision(); d != twophase.Undecided {
 		// The decision follows from the participants' logs, so recovery can only reach the same one. From now on it may
@@ -403,6 +410,10 @@ func (x *attempt) await(ctx context.Context) ([]*command.Vote, error) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if err := x.protocol.Err(); err != nil {
+		x.c.Counters.Unknown.Add(1)
+		return nil, &client.NoResponseError{Partition: x.participants[0], Unknown: true, Cause: err}
+	}
 	switch x.protocol.Decision() {
 	case twophase.Committed:
 		votes, failure := x.votes(func(s *participantState) error { return errResultLost(s.partition, s.err) })

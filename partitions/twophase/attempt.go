@@ -76,6 +76,9 @@ const (
 type participant struct {
 	id    object.PartitionID
 	state participantState
+	// withheld is true if the participant has not voted yes and never will: it voted no, or was not asked. The answer to a
+	// Resolve does not prove that, because the participant may have committed and forgotten the transaction.
+	withheld bool
 }
 
 // Attempt is the state of one two-phase commit attempt. It is not safe for concurrent use.
@@ -84,6 +87,7 @@ type Attempt struct {
 	ordered  bool // prepare the participants one at a time
 	givenUp  bool
 	decision Decision
+	err      error
 }
 
 // New starts an attempt for which nothing has been sent yet. participants must be sorted and free of duplicates. If
@@ -122,6 +126,10 @@ func Finish(participants []object.PartitionID) *Attempt {
 // reported to the client immediately.
 func (a *Attempt) Decision() Decision { return a.decision }
 
+// Err returns an error if a participant has committed although another has not voted yes. The attempt then issues no more steps, and
+// its caller must report that the outcome is unknown.
+func (a *Attempt) Err() error { return a.err }
+
 // Finished reports whether all steps have completed and no more will follow.
 func (a *Attempt) Finished() bool {
 	for i := range a.parts {
@@ -151,6 +159,9 @@ func (a *Attempt) Steps() []Step { return a.AppendSteps(nil) }
 
 // AppendSteps is like Steps, but appends the steps to dst.
 func (a *Attempt) AppendSteps(dst []Step) []Step {
+	if a.err != nil {
+		return dst
+	}
 	if a.decision == Undecided {
 		dst = a.appendPrepares(dst)
 	}
@@ -212,6 +223,7 @@ func (a *Attempt) Voted(id object.PartitionID, v Vote) {
 	default:
 		p.state = rejected
 	}
+	p.withheld = v != Yes
 	a.decide()
 }
 
@@ -233,6 +245,7 @@ func (a *Attempt) GiveUp() {
 		switch p := &a.parts[i]; p.state {
 		case idle:
 			p.state = rejected
+			p.withheld = true
 		case preparing:
 			p.state = lost
 		}
@@ -249,7 +262,7 @@ func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState
 		// Another coordinator saw all participants prepared. This participant has committed, and must remember the
 		// transaction until all the others have committed as well.
 		p.state = finalized
-		if a.decision == Undecided {
+		if a.checkVotes() && a.decision == Undecided {
 			a.commit()
 		}
 		return
@@ -263,6 +276,16 @@ func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState
 		}
 	}
 	a.decide()
+}
+
+// checkVotes reports whether every participant may have voted yes, which a commit requires. Otherwise it sets a.err.
+func (a *Attempt) checkVotes() bool {
+	for i := range a.parts {
+		if p := &a.parts[i]; p.withheld || p.state == idle {
+			a.err = fmt.Errorf("invariant violated: the transaction commits without the vote of partition %d", p.id)
+		}
+	}
+	return a.err == nil
 }
 
 // commit sets the decision to Committed after learning that one participant has committed. Each other participant
@@ -292,10 +315,10 @@ func (a *Attempt) Forgotten(id object.PartitionID) {
 
 // decide sets the decision if the participants' states determine it.
 func (a *Attempt) decide() {
-	if a.decision != Undecided {
+	if a.decision != Undecided || a.err != nil {
 		return
 	}
-	if a.all(prepared) {
+	if a.all(prepared) && a.checkVotes() {
 		a.decision = Committed
 		return
 	}

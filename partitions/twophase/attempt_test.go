@@ -258,6 +258,11 @@ func (e *explorer) perform(w *world, d, s int) {
 
 // check verifies the invariants in one world.
 func (e *explorer) check(w *world) {
+	for i := range w.drivers {
+		if a := w.drivers[i].attempt; a != nil && a.Err() != nil {
+			e.fail(w, a.Err().Error())
+		}
+	}
 	applied := slices.Contains(w.applied, true)
 	lost := false // true if the transaction can never be prepared everywhere
 	for i, s := range w.stores {
@@ -359,5 +364,21 @@ func TestOrdered(t *testing.T) {
 	}
 	if a.Finalized(5); !a.Released() {
 		t.Fatal("all participants should have been released")
+	}
+}
+
+func TestCommitWithoutEveryVote(t *testing.T) {
+	for _, ordered := range []bool{false, true} {
+		a := New([]object.PartitionID{1, 2}, ordered)
+		a.Steps()
+		a.Lost(1)
+		a.Steps()
+		if !ordered { // otherwise the second participant was not asked
+			a.Voted(2, NoWithLocks)
+		}
+		a.Resolved(1, command.TransactionCommitted)
+		if steps := a.Steps(); a.Err() == nil || a.Decision() == Committed || len(steps) > 0 {
+			t.Errorf("ordered is %t: the attempt is %v, with the error %v and the steps %v", ordered, a.Decision(), a.Err(), steps)
+		}
 	}
 }
