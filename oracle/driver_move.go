@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -151,6 +152,7 @@ func (d *driver) departCommand(b *state.MoveBatch) *command.Depart {
 	depart := &command.Depart{Move: b.Move, To: b.To, Objects: b.IDs, Spans: d.machine.GroupSpans(b)}
 	if len(depart.Spans) > 0 && b.To != 0 {
 		depart.Rows = stepRows
+		depart.OmitsStall = d.machine.Snapshot().Cluster.Has(format.StableCopyMarkers)
 		depart.CopyOnly = b.Step == state.CopyStep
 		if depart.CopyOnly {
 			depart.Rows = d.copyThrottle.copyRows()

@@ -43,6 +43,7 @@ const (
 	kindRetainChanges
 	kindRetainByDatabase
 	kindCountGroups
+	kindDepartOmitsStall // followed by the rest of a Depart with OmitsStall set
 )
 
 // AppendCommand encodes a command.
@@ -98,6 +99,9 @@ func AppendBody(dst []byte, body Body) []byte {
 	case *Write:
 		return appendWrite(nil, append(dst, kindWrite), b)
 	case *Depart:
+		if b.OmitsStall {
+			dst = append(dst, kindDepartOmitsStall)
+		}
 		if len(b.Locked) > 0 {
 			dst = wire.AppendStrings(append(dst, kindDepartLocked), b.Locked)
 		}
@@ -200,13 +204,8 @@ func (r *reader) body() Body {
 	switch kind := r.Byte(); kind {
 	case kindWrite:
 		return r.write()
-	case kindDepart, kindDepartGroups, kindDepartRows, kindDepartCopy:
+	case kindDepart, kindDepartGroups, kindDepartRows, kindDepartCopy, kindDepartLocked, kindDepartOmitsStall:
 		return r.depart(kind)
-	case kindDepartLocked:
-		locked := r.ids()
-		b := r.depart(r.Byte())
-		b.Locked = locked
-		return b
 	case kindArrive:
 		return r.arrive()
 	case kindArriveSpans:
@@ -290,7 +289,16 @@ func (r *reader) slots() (slots []object.HashSlot) {
 }
 
 func (r *reader) depart(kind byte) *Depart {
-	b := &Depart{Move: r.version(), To: object.PartitionID(r.Uvarint32()), Objects: r.ids(), CopyOnly: kind == kindDepartCopy}
+	b := &Depart{OmitsStall: kind == kindDepartOmitsStall}
+	if b.OmitsStall {
+		kind = r.Byte()
+	}
+	if kind == kindDepartLocked {
+		b.Locked = r.ids()
+		kind = r.Byte()
+	}
+	b.Move, b.To, b.Objects = r.version(), object.PartitionID(r.Uvarint32()), r.ids()
+	b.CopyOnly = kind == kindDepartCopy
 	switch kind {
 	case kindDepart:
 	case kindDepartGroups:

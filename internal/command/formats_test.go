@@ -105,6 +105,10 @@ func TestFormatOfCommands(t *testing.T) {
 	})
 	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Receipt} })
 
+	g.Constants("command kinds of version 14", formattest.Names{"depart that omits a stall": kindDepartOmitsStall})
+	logged[Depart](g, "depart that omits a stall")
+	formattest.Skip(g, func(d *Depart) []any { return []any{&d.OmitsStall} })
+
 	// The recorded name is fixed, although version 12 added bulk writes.
 	g.Constants("bulk writes of version 11", formattest.Names{
 		"prepare with options": kindPrepareOptions, "defers indexes": optionDefersIndexes, "sparse": optionSparse,

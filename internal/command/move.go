@@ -28,6 +28,9 @@ type Depart struct {
 	// CopyOnly means that no object leaves the partition. The command only continues to copy placement groups whose
 	// copy is already in progress, and reports all other objects as Deferred. Locks do not block such a command.
 	CopyOnly bool
+	// OmitsStall makes the source store the result Stalled as CatchingUp. Only a replica's memory tells the two apart, so a replica
+	// that has restarted would otherwise store different bytes. It needs format.StableCopyMarkers.
+	OmitsStall bool
 	// Locked lists the Objects that must stay because transactions have locked them. The partition's leader sets
 	// it.
 	Locked []object.ID

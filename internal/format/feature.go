@@ -170,6 +170,12 @@ var CopiedDomains = Feature{14}
 // LocaleFormats adds datum.Format.Currency and ForeignNames.
 var LocaleFormats = Feature{14}
 
+// StableCopyMarkers adds command.Depart.OmitsStall.
+var StableCopyMarkers = Feature{14}
+
+// OrderedSchemaJobs makes the oracle delay a change that concerns the same objects or placement group name as an unpublished job.
+var OrderedSchemaJobs = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

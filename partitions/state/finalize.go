@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -23,6 +24,11 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 	}
 	for i, id := range b.Commit {
 		t := l.byID[id]
+		// A commit needs this partition's yes vote, and no node decides to abort after all have given theirs. The reverse check
+		// would be wrong: recovery may send an abort after all participants have committed and one has forgotten that.
+		if t != nil && t.uncommitted() && t.State != command.TransactionPrepared {
+			return nil, fmt.Errorf("%w: transaction %v commits in state %v", errInvariant, id, t.State)
+		}
 		// The coordinator and a recovering node may both send the decision, so a repetition must do nothing.
 		isPrepared := t != nil && t.State == command.TransactionPrepared
 		isPartlyApplied := t != nil && !t.uncommitted() && !t.finished()

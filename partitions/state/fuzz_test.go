@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -12,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// Every command that can be decoded is executed or rejected, without a panic or an error that stops the replica.
+// Every command that can be decoded is executed or rejected, without a panic. Only a commit without a vote stops the replica.
 // The state accumulates across inputs.
 func FuzzApply(f *testing.F) {
 	x := idOf(directoryTable, 1)
@@ -45,6 +46,14 @@ func FuzzApply(f *testing.F) {
 		fx.t = t
 		if sequence%64 == 63 {
 			fx.reopen()
+		}
+		isUnprepared := func(id object.TransactionID) bool {
+			t := fx.m.transactions.byID[id]
+			return t != nil && t.uncommitted() && t.State != command.TransactionPrepared
+		}
+		if b, ok := body.(*command.Finalize); ok && slices.ContainsFunc(b.Commit, isUnprepared) {
+			fx.wantStop("a commit without a vote", b)
+			return
 		}
 		fx.do(body)
 		fx.entry(&command.Command{ID: object.CommandID{Node: "f", Incarnation: sequence % 4, Sequence: sequence}, Acknowledged: acknowledged, Body: body})

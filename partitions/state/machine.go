@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -248,6 +249,9 @@ func (x *applyContext) admit(c *command.Command) (answer any, err error) {
 func (x *applyContext) wrapError(err error) error {
 	return fmt.Errorf("partition %d, entry %d: %w", x.m.partition, x.index, err)
 }
+
+// errInvariant stops the replica before it stores a state that the protocols rule out.
+var errInvariant = errors.New("invariant violated")
 
 // outcomeToSave returns the outcome to save for deduplication. It returns nil for a large outcome, so that only the
 // fact of execution is saved.

@@ -65,6 +65,9 @@ func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartRe
 			return nil, err
 		}
 		answer.Objects[i] = d
+		if b.OmitsStall && d.Copy == command.Stalled {
+			d.Copy = command.CatchingUp
+		}
 		// The row is saved in the same storage batch that removes the object, so no crash can separate the two. Until the
 		// arrival, this is its only copy.
 		x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixOutgoing, b.Move, id)

@@ -117,6 +117,9 @@ const maxStalledSteps = 64
 // noteProgress returns the state of a copy after a catch-up step, and fires Events.Lagging if the copy lags. Every
 // step starts at the first rewritten row, so a step makes progress only if it ends at a later row than all previous
 // steps.
+//
+// After a step that has copied rows, the choice between Stalled and CatchingUp depends on state that is not replicated. It must
+// not be stored: see command.Depart.OmitsStall and outcomeToSave.
 func (x *applyContext) noteProgress(c *stored.PlacementGroupCopy, state command.CopyState, copied []command.ArrivingObject) command.CopyState {
 	switch last := len(copied) - 1; {
 	case state == command.CaughtUp:

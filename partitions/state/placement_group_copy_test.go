@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -381,6 +382,34 @@ func TestLaggingCopyIsReported(t *testing.T) {
 		step()
 	}
 	a.expect("with faster writers", fmt.Sprint(reported), "1")
+}
+
+// A replica that has restarted has forgotten the progress of a copy, but must store the same bytes as the others.
+func TestRestartDuringStalledCopy(t *testing.T) {
+	run := func(restarts bool) (command.CopyState, map[string]string) {
+		a, _ := grouped(t, false)
+		move := object.LocationVersion(20)
+		createAndStep := func(rows ...int) command.CopyState {
+			for _, n := range rows {
+				a.createMember(groupTable, 7, n, 10)
+			}
+			move++
+			b := departure(t, move, 2, 7)
+			b.Rows, b.CopyOnly, b.OmitsStall = 1, move > 21, true
+			return a.do(b).(*command.DepartResult).Objects[0].Copy
+		}
+		createAndStep(500, 501)
+		for createAndStep() != command.CaughtUp {
+		}
+		if restarts {
+			a.reopen()
+		}
+		return createAndStep(1, 2, 3, 4), content(t, a.space)
+	}
+	state, want := run(false)
+	if _, got := run(true); state != command.Stalled || !maps.Equal(got, want) {
+		t.Errorf("the copy has the state %d, want Stalled; the replicas are equal: %t", state, maps.Equal(got, want))
+	}
 }
 
 // A bulk load that hits a hidden row of a copy is redirected, and does not report a duplicate key.

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
@@ -35,10 +36,15 @@ func (x *applyContext) checkSingleEntryMove(b *command.Depart) (answer any, err 
 }
 
 // applySingleEntryMove applies a Depart on either the source or the destination partition. The destination takes
-// the rows from the source's result, which is the last element of earlier.
+// the rows from the source's result, which is the last element of earlier. Both partitions have passed
+// checkSingleEntryMove, so neither may reject its step: the rows would be lost.
 func (x *applyContext) applySingleEntryMove(b *command.Depart, earlier []any) (*command.DepartResult, error) {
 	if b.To != x.m.partition {
-		return x.depart(b, true)
+		departed, err := x.depart(b, true)
+		if err == nil && departed.Rejection != nil {
+			return nil, errMoveRejected(b, departed.Rejection)
+		}
+		return departed, err
 	}
 	var departed *command.DepartResult
 	if len(earlier) > 0 {
@@ -49,6 +55,13 @@ func (x *applyContext) applySingleEntryMove(b *command.Depart, earlier []any) (*
 	}
 	arrive := b.ArriveCommand(departed)
 	departed.Members = nil
-	_, err := x.arrive(arrive)
+	arrived, err := x.arrive(arrive)
+	if err == nil && arrived.Rejection != nil {
+		return nil, errMoveRejected(b, arrived.Rejection)
+	}
 	return &command.DepartResult{}, err
+}
+
+func errMoveRejected(b *command.Depart, r *command.Rejection) error {
+	return fmt.Errorf("%w: move %d is rejected after a yes vote, for reason %v", errInvariant, b.Move, r.Reason)
 }

@@ -456,7 +456,7 @@ func TestLocksAreReleasedInBatches(t *testing.T) {
 			if f.m.transactions.byID[tx(1)].State == command.TransactionAborted {
 				f.says("it is over", b, "aborted")
 				f.says("also when resent", prep(tx(1), two, increment(directoryTable, 3, 10)), "aborted")
-				f.says("it was not committed", commits(tx(1)), "rest 0")
+				f.wantStop("it was not committed", commits(tx(1)))
 			}
 		}
 		if !slices.Equal(held, c.held) {
@@ -511,7 +511,7 @@ func TestPrepareInSeveralCommands(t *testing.T) {
 	one := prep(tx(1), two, increment(directoryTable, 1, 10))
 	one.More = true
 	f.says("first", one, "yes")
-	f.says("not prepared", commits(tx(1)), "rest 0")
+	f.wantStop("not prepared", commits(tx(1)))
 	w := f.wantQueued("waits for 1 and 2", waitingPrepare(prep(tx(2), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))))
 	f.reopen()
 	next := prep(tx(1), two, increment(directoryTable, 1, 10), increment(directoryTable, 2, 10))
@@ -625,7 +625,7 @@ func TestLargeTransaction(t *testing.T) {
 	if len(v.Results) != 1 || len(v.Results[0].Rest) != 1 || v.Results[0].Affected != writes.MaxSpanChanges {
 		t.Fatalf("%d affected, rest %v", v.Results[0].Affected, v.Results[0].Rest)
 	}
-	f.says("not prepared", commits(tx(1)), "rest 0")
+	f.wantStop("not prepared", commits(tx(1)))
 	f.reopen()
 	rest := &command.Write{Kind: w.Kind, Table: w.Table, PushdownExpr: w.PushdownExpr, Spans: v.Results[0].Rest}
 	next := prep(tx(1), two[:1], rest)
