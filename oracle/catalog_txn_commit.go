@@ -57,7 +57,7 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 			return nil, err
 		}
 		p := &state.PreparedChanges{Txn: d.id, Delta: state.DiffCatalogs(d.published, now), Slot: d.commonSlot()}
-		if !agreesWithSchemas(d.published, now, p.Delta) {
+		if !agreesWithSchemas(d.published, now, p.Delta) || takesGroupName(d.published, p.Delta) {
 			return nil, errConcurrentSchemaChange()
 		}
 		d.prepareSequences(p)

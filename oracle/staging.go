@@ -100,6 +100,9 @@ func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build fun
 			return err
 		}
 		changes := state.RestoreChanges(r.txn.id, phase, base, step)
+		if phase == state.RestoreCommit && takesGroupName(base, changes.Delta) {
+			return errConcurrentSchemaChange()
+		}
 		if phase == state.RestoreCommit && base.Cluster.Has(format.RestorePieces) {
 			if err := r.sendPieces(ctx, changes.SplitCommit()); err != nil {
 				return err

@@ -242,7 +242,7 @@ func (t *Table) LacksColumnOf(p *Placement) bool {
 // TablesByGroupName returns the GroupTables of the placement groups that have the given name in a schema. The last
 // argument is the ID of a table to ignore. Following tables alone do not keep a name in use.
 //
-// Concurrent transactions may have created tables with the same group name but different values of
+// In release 0.2.0 and earlier, concurrent statements may have created tables with the same group name but different values of
 // PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest
 // one.
 func TablesByGroupName(tables persistent.Map[object.TableID, *Table], schema object.OID, name string, except object.TableID) []*Table {

@@ -308,7 +308,7 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 			return false
 		}
 		for _, j := range t.jobs {
-			if t.blocksPrepare(j, p.Delta) {
+			if t.blocksPrepare(j, p.Delta) || t.overlapsJob(j, p.Delta) {
 				return true
 			}
 		}
@@ -341,6 +341,28 @@ func (s *state) blocksPrepare(j *SchemaJob, d *CatalogDelta) bool {
 			slices.ContainsFunc(d.Definitions, func(x *catalog.Definition) bool { return x.Schema == id }) ||
 			d.Schemas != nil && (s.schemaByID(id) == nil || !slices.Contains(d.Schemas, *s.schemaByID(id)))
 	})
+}
+
+// overlapsJob reports whether a job has yet to change a catalog entry or a definition that a delta replaces. A job may publish while
+// a transaction is prepared, and the history may then list the two in the opposite order. They must therefore share no object.
+func (s *state) overlapsJob(j *SchemaJob, d *CatalogDelta) bool {
+	if j.Phase >= PhaseInstall || len(d.Entries)+len(d.Definitions) == 0 || !s.cluster.Has(format.OrderedSchemaJobs) {
+		return false
+	}
+	pending := make(map[object.OID]bool)
+	for _, table := range slices.Concat([]*catalog.Table{j.Base}, j.Tables) {
+		if table == nil {
+			continue
+		}
+		if j.Kind == JobDrop {
+			pending[table.OID] = true
+		}
+		for _, sequence := range s.Sequences(table) {
+			pending[sequence.OID] = true
+		}
+	}
+	return slices.ContainsFunc(d.Entries, func(e *catalog.Entry) bool { return pending[e.OID] }) ||
+		slices.ContainsFunc(d.Definitions, func(x *catalog.Definition) bool { return pending[x.OID] })
 }
 
 // HasCatalogTxn reports whether a catalog transaction is open.

@@ -2,6 +2,7 @@ package state
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -74,8 +75,18 @@ func (d *directory) locationOf(id object.ID) object.Location {
 	return p.entries[at].Location
 }
 
-// set creates or replaces the directory entry of an id.
+// set creates or replaces the directory entry of an id. Caches and partitions trust the location with the higher version, so
+// set stops the replica if a different location does not have one.
 func (d *directory) set(id object.ID, r *directoryEntry) {
+	if old := d.locationOf(id); r.Location != old && !old.IsZero() && r.Version <= old.Version {
+		d.store.fail(fmt.Errorf("oracle: invariant violated: location %+v of %q replaces %+v", r.Location, string(id), old))
+		return
+	}
+	d.overwrite(id, r)
+}
+
+// overwrite is like set, but accepts any version. It is for the repair of a stopped node.
+func (d *directory) overwrite(id object.ID, r *directoryEntry) {
 	p, at := d.openPage(id)
 	p.entries[at], d.dirty = *r, true
 }

@@ -154,7 +154,7 @@ func (o *Offline) SetLocations(items []DirectoryItem) error {
 			if r.Location = item.Location; r.hasPlacement {
 				r.newest.To = r.Partition
 			}
-			t.directory.set(item.ID, &r)
+			t.directory.overwrite(item.ID, &r)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -62,6 +63,34 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	}
 	g.ID = other.Placement.Group.ID
 	return nil
+}
+
+// groupNameArriving reports whether an unpublished job moves a table with d's placement group name into d's schema.
+func (s *state) groupNameArriving(d *catalog.Table) bool {
+	name := d.Placement.Group.Name
+	if name == "" || !s.cluster.Has(format.OrderedSchemaJobs) {
+		return false
+	}
+	for _, j := range s.jobs {
+		changesSchema := j.Kind == JobAlter && j.Phase < PhaseInstall && j.Table.Schema != j.Base.Schema
+		if changesSchema && j.Table.Schema == d.Schema && j.Table.Placement.Group.Name == name {
+			return true
+		}
+	}
+	return false
+}
+
+// groupNameTaken returns an error if other placement groups have the name of d's in the schema that d is moving to. It reports
+// busy if a job may still give them that name.
+func (s *state) groupNameTaken(d *catalog.Table) (err *pgerror.Error, busy bool) {
+	g := d.Placement.Group
+	if g.Name == "" || d.Follows() || !s.cluster.Has(format.OrderedSchemaJobs) {
+		return nil, false
+	}
+	if others := catalog.TablesByGroupName(s.GroupedTables, d.Schema, g.Name, d.ID); len(others) > 0 && others[0].Placement.Group.ID != g.ID {
+		return pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were created by a concurrent statement", g.Name), false
+	}
+	return nil, s.groupNameArriving(d)
 }
 
 // joinSchemaGroup gives d the placement group id of the tables in its schema that have the same placement, or else a new one.

@@ -227,7 +227,7 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		if r.Err = t.checkPolicyExists(&d.Placement); r.Err != nil {
 			return false
 		}
-		if t.placementGroupsChanging(&d) {
+		if t.placementGroupsChanging(&d) || t.groupNameArriving(&d) {
 			return true
 		}
 		if r.Err = t.joinGroup(&d, cmp.Or(c.Spec.Owner, catalog.BootstrapRole)); r.Err != nil {
@@ -349,6 +349,9 @@ func (t *applyContext) alterTable(c *alterTable) SchemaChangeResult {
 				return false
 			}
 			err, busy := t.nameTaken(name)
+			if err == nil && !busy && next.Schema != base.Schema {
+				err, busy = t.groupNameTaken(&next)
+			}
 			if r.Err = err; busy || err != nil {
 				return busy
 			}
