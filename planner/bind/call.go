@@ -101,7 +101,7 @@ func (b *ExprBinder) noteBuiltinCall(e *ast.Call, call expr.Expr, p *ClauseConte
 		b.noteStateChanges(call)
 	}
 	if p.arguments == nil { // an inlined function must behave like one that is called
-		b.settingCalls.note(e, call)
+		b.settingCalls.note(e, call, p.Scope)
 	}
 	if e.Name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
 		b.noteCall(expr.Volatile)

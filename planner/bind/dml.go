@@ -44,7 +44,7 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.exprs.settingCalls.allowLookups(s, sel.items)
+	b.exprs.settingCalls.allowLookups(s)
 	q, root := sel.query(), &plan.Query{}
 	if b.config.Cursor {
 		root.Positions = sel.addCursorKeys(q.logical)

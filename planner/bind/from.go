@@ -181,6 +181,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if err := b.secure(table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
+	b.exprs.settingCalls.noteScan(t.Table)
 	b.ctes.mergeTarget.note(e, r)
 	f.tables = append(f.tables, table)
 	if b.privileges.ownerView != 0 {

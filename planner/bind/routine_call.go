@@ -47,7 +47,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case err != nil:
 		return nil, err
 	case !m.def.Routine.ReturnsSet:
-		b.settingCalls.note(e, call)
+		b.settingCalls.note(e, call, p.Scope)
 		return b.inlineOrCall(m.def, call), nil
 	case p.series == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "set-returning functions are not allowed in %s", p.Name).At(e.Position())
@@ -55,6 +55,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	if p.Scope != nil && len(p.Scope.relations) > 0 {
 		b.routines.AddRepeatedSet()
 	}
+	b.settingCalls.note(e, call, p.Scope)
 	return p.series.add(b, []*plan.Series{b.routineSeries(call)}, e, p)
 }
 

@@ -62,7 +62,7 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 	if err != nil {
 		return nil, err
 	}
-	b.settingCalls.note(e, call)
+	b.settingCalls.note(e, call, p.Scope)
 	rows := &routineRows{}
 	if rows.fields, err = b.resultFields(fn, m.def, call); err != nil {
 		return nil, err

@@ -11,51 +11,78 @@ import (
 // settingCalls holds the calls by which a statement might try to confine itself to a tenant. The confinement is part of the plan,
 // so such a call comes too late, and the statement would see the rows of other tenants. It must fail if it does set the tenant.
 //
-// A statement may set the tenant for other statements. It then takes the key from its rows: it either looks the key up in its
-// select list, or calls a function for each tenant. The value of an element is true if its arguments come from a row.
-type settingCalls map[*ast.Call]bool
+// A statement may set the tenant for other statements. It then takes the key from its rows, and either reads none of the tenants'
+// tables apart from those rows, or returns nothing but the calls' results.
+type settingCalls struct {
+	keys  map[*ast.Call]keySource
+	scans int // the number of times that the statement names one of the tenants' tables as a source of rows
+}
 
-// note records e, which is bound to call, if it is such a call.
-func (c *settingCalls) note(e *ast.Call, call expr.Expr) {
+// keySource says where the arguments of a call come from.
+type keySource uint8
+
+const (
+	keyFromNoRow keySource = iota
+	keyFromAnyRow
+	keyFromTenantTable // the only relation of the call's query is one of the tenants' tables
+)
+
+// note records e, which is bound to call, if it might set the tenant.
+func (c *settingCalls) note(e *ast.Call, call expr.Expr, scope *Scope) {
 	var isSuspect bool
-	readsRow := expr.HasColumns(call) || expr.HasSubquery(call)
 	switch call := call.(type) {
 	case *expr.Call:
 		isSuspect = call.Fn.Name == "set_config"
 	case *expr.RoutineCall:
-		isSuspect = !readsRow && call.Volatility != expr.Immutable
+		isSuspect = call.Volatility != expr.Immutable
 	}
 	if !isSuspect {
 		return
 	}
-	if *c == nil {
-		*c = settingCalls{}
+	if c.keys == nil {
+		c.keys = map[*ast.Call]keySource{}
 	}
-	(*c)[e] = readsRow
+	switch {
+	case expr.HasColumns(call) && scope != nil && len(scope.relations) == 1 && isTenantTable(scope.relations[0].table):
+		c.keys[e] = keyFromTenantTable
+	case expr.HasColumns(call) || expr.HasSubquery(call):
+		c.keys[e] = keyFromAnyRow
+	default:
+		c.keys[e] = keyFromNoRow
+	}
 }
 
-// allowLookups forgets the calls in the select list of the outermost query that read the key from a row. A subquery in another item
-// would expect to be confined.
-func (c settingCalls) allowLookups(s *ast.Select, items []outputColumn) {
-	expectsTenant := func(it outputColumn) bool {
-		return expr.HasSubquery(it.x) && !expr.CallsSessionFunction(it.x, "set_config")
+// noteScan records that the statement reads the rows of t.
+func (c *settingCalls) noteScan(t *catalog.Table) {
+	if isTenantTable(t) {
+		c.scans++
 	}
-	if len(c) == 0 || slices.ContainsFunc(items, expectsTenant) {
-		return
-	}
+}
+
+// allowLookups forgets the calls of the outermost select list, if that list only sets keys that it reads from rows.
+func (c *settingCalls) allowLookups(s *ast.Select) {
+	var calls []*ast.Call
 	for _, item := range s.Items {
-		if e, ok := item.Expr.(*ast.Call); ok && c[e] {
-			delete(c, e)
+		e, ok := item.Expr.(*ast.Call)
+		if !ok || c.keys[e] == keyFromNoRow {
+			return
 		}
+		calls = append(calls, e)
+	}
+	for _, e := range calls {
+		delete(c.keys, e)
 	}
 }
 
 // guardedTable returns plan.Plan.FixesTenantFor.
-func (c settingCalls) guardedTable(tables []*catalog.Table) *catalog.Table {
-	for i := 0; i < len(tables) && len(c) > 0; i++ {
-		if groupsName(tables[i]) != "" {
-			return tables[i]
+func (c *settingCalls) guardedTable(tables []*catalog.Table) *catalog.Table {
+	for _, source := range c.keys {
+		readsOnlyKeys := source == keyFromAnyRow && c.scans == 0 || source == keyFromTenantTable && c.scans == 1
+		if at := slices.IndexFunc(tables, isTenantTable); at >= 0 && !readsOnlyKeys {
+			return tables[at]
 		}
 	}
 	return nil
 }
+
+func isTenantTable(t *catalog.Table) bool { return t != nil && groupsName(t) != "" }

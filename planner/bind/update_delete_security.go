@@ -16,6 +16,7 @@ import (
 // secure applies row security and the session's tenant to an UPDATE or DELETE. It stores the checks on new rows in out, and
 // returns the filter on existing rows.
 func (m *modifyBinder) secure(a *setClauseBinder, out *plan.Modify) (expr.Expr, error) {
+	m.binder.exprs.settingCalls.noteScan(m.table.Table)
 	filter, err := m.policyFilter()
 	if err != nil {
 		return nil, err

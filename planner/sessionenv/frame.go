@@ -67,7 +67,7 @@ func (f *Frame) checkTenantChange() error {
 		if f.Plan != nil && f.Plan.FixesTenantFor != nil {
 			return pgerror.NotSupported("setting %s in a statement that uses table %q", plan.TenantSetting, f.Plan.FixesTenantFor.Name).
 				WithDetail("The setting does not confine the statement that changes it.").
-				WithHint("Set it in an earlier statement of the transaction.")
+				WithHint("Set it in an earlier statement of the transaction. If only a function needs it, give that function a SET clause for it.")
 		}
 		if f.hasOwnTenant {
 			break

@@ -259,6 +259,7 @@ func TestStatementCannotSetItsOwnTenant(t *testing.T) {
 		s.exec(`CREATE FUNCTION set_tenant(bigint) RETURNS text LANGUAGE sql AS $$SELECT set_config('ssmr.tenant', $1::text, true)$$;
 			CREATE FUNCTION tasks_of(bigint) RETURNS bigint LANGUAGE plpgsql AS $$
 				BEGIN PERFORM set_tenant($1); RETURN (SELECT count(*) FROM task); END $$;
+			CREATE FUNCTION count_tasks() RETURNS SETOF bigint LANGUAGE plpgsql AS $$BEGIN RETURN QUERY SELECT count(*) FROM task; END $$;
 			PREPARE named AS SELECT set_config($1, '7', true), id FROM task`)
 		s.want("SELECT sum(tasks_of(id)) FROM tenant", "60")
 		for _, sql := range []string{
@@ -270,9 +271,19 @@ func TestStatementCannotSetItsOwnTenant(t *testing.T) {
 			"WITH s AS (SELECT set_config('SSMR.tenant', '7', true)) SELECT id FROM s, comment",
 			"WITH s AS (SELECT set_config('ssmr.tenant', id::text, true) FROM tenant WHERE id = 7) SELECT id FROM s, task",
 			"DELETE FROM comment WHERE set_config('ssmr.tenant', '7', true) = '7'",
+			"WITH s AS (SELECT set_tenant(id) FROM tenant WHERE id = 7) SELECT id FROM s, task",
+			"WITH s AS (SELECT set_tenant(tenant_id) FROM task WHERE id = 71) SELECT id FROM s, task",
+			"WITH s AS (SELECT set_tenant(id) FROM tenant WHERE id = 7) UPDATE task SET title = 'x' FROM s",
+			"SELECT task.id FROM (VALUES (7), (7)) v (k), task WHERE set_tenant(k) = '7'",
+			"SELECT set_config('ssmr.tenant', tenant.id::text, true), task.id FROM tenant, task WHERE tenant.id = 7",
+			"SELECT set_tenant(id), (SELECT count(*) FROM task) FROM tenant WHERE id = 7",
 		} {
 			s.want(sql, "0A000")
 		}
+		s.want("SELECT set_tenant(t.id) FROM tenant t JOIN task ON task.tenant_id = t.id WHERE task.id = 71", "7")
+		s.want("SELECT set_config('ssmr.tenant', '7', true), count_tasks()", "7 "+s.value("SELECT tasks_of(7)"))
+		s.exec("ALTER FUNCTION tasks_of SET ssmr.tenant = ''")
+		s.want("SELECT sum(tasks_of(a.id)) FROM tenant a JOIN tenant b USING (id)", "60")
 		s.want("SELECT set_config('ssmr.tenant', '8', false), count(*) FROM country", "8 2")
 		s.exec("RESET ssmr.tenant")
 		s.want("SELECT set_config('ssmr.tenant', tenant_id::text, false) FROM task WHERE id = 71", "7")
