@@ -138,6 +138,7 @@ func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 	if series == nil {
 		return nil
 	}
+	sel.keepEffectsInOrder()
 	perRow := !sel.from.noFrom && slices.ContainsFunc(series.levels, (*setReturningLevel).isVolatile)
 	switch {
 	case len(series.levels) == 0:
@@ -166,6 +167,44 @@ func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 		}
 	}
 	return nil
+}
+
+// keepEffectsInOrder moves the items with effects into the last level, if they precede its functions in the select list. Otherwise
+// they would run after the functions, so that f would miss the setting in "SELECT set_config(...), f()".
+func (sel *selectBuilder) keepEffectsInOrder() {
+	if len(sel.series.levels) == 0 {
+		return
+	}
+	last := sel.series.levels[len(sel.series.levels)-1]
+	if !last.seesEffects() {
+		return
+	}
+	first := slices.IndexFunc(sel.items, func(it outputColumn) bool { return last.usedBy(it.x) })
+	for i := 0; i < first && len(last.rows) < maxSeries; i++ {
+		it := &sel.items[i]
+		hasEffect := expr.HasVolatileSessionCall(it.x) && expr.VolatilityOf(it.x) == expr.Volatile
+		if !hasEffect || sel.isKey(i) {
+			continue
+		}
+		each := &plan.Series{Kind: plan.EachRow, Args: []expr.Expr{it.x}, Type: it.x.Type()}
+		it.x = expr.NewColumn(last.base+len(last.rows), each.Type, it.name)
+		last.rows = append(last.rows, each)
+	}
+}
+
+// seesEffects reports whether the result of a function can depend on what ran before it.
+func (s *setReturningLevel) seesEffects() bool {
+	return slices.ContainsFunc(s.rows, func(f *plan.Series) bool {
+		return f.Routine != nil || slices.ContainsFunc(f.Args, func(x expr.Expr) bool { return expr.VolatilityOf(x) != expr.Immutable })
+	})
+}
+
+// isKey reports whether the query groups, sorts or deduplicates by an item. Such an item is computed before the set-returning
+// functions.
+func (sel *selectBuilder) isKey(item int) bool {
+	same := func(x expr.Expr) bool { return expr.Same(x, sel.items[item].x) }
+	return slices.ContainsFunc(sel.groups, same) || slices.ContainsFunc(sel.distinctOn, same) ||
+		slices.ContainsFunc(sel.order, func(k sortKey) bool { return k.item == item })
 }
 
 // withSeries returns q with the output of the set-returning functions joined in.

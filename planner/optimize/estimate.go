@@ -311,7 +311,9 @@ func (p *Planner) computedRows(s plan.Stage) (rows float64) {
 		}
 	case *plan.RowsFrom:
 		for _, series := range s.Series {
-			rows = max(rows, p.computedRows(series))
+			if series.Kind != plan.EachRow {
+				rows = max(rows, p.computedRows(series))
+			}
 		}
 		return rows
 	}

@@ -264,7 +264,7 @@ func (s *Series) function() string {
 }
 
 func (s *Series) call() string {
-	if s.Kind == SingleValue {
+	if s.Kind == SingleValue || s.Kind == EachRow {
 		return exprList(s.Args)
 	}
 	return s.function() + "(" + exprList(s.Args) + ")"

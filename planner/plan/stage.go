@@ -137,6 +137,8 @@ const (
 	SingleValue
 	// RoutineSet yields the values that a user-defined set-returning function returns for Args.
 	RoutineSet
+	// EachRow evaluates Args[0] again for each row of a RowsFrom, before the other functions. The rows end when those do.
+	EachRow
 )
 
 // RowsFrom implements ROWS FROM, with one column for each set-returning function. Functions that end early are

@@ -112,7 +112,7 @@ func (r *Runtime) open(s plan.Stage) (Rows, error) {
 	case *plan.Series:
 		return &seriesRows{env: r.Env, args: rowMemory{run: r}, series: s}, nil
 	case *plan.RowsFrom:
-		return &rowsFromRows{env: r.Env, args: rowMemory{run: r}, plan: s}, nil
+		return &rowsFromRows{env: r.Env, args: rowMemory{run: r}, values: rowMemory{run: r}, plan: s}, nil
 	case *plan.Filter:
 		if s.OneTime {
 			return &oneTimeFilterRows{run: r, plan: s}, nil

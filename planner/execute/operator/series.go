@@ -47,44 +47,43 @@ func (r *seriesRows) Close() {
 
 // rowsFromRows implements ROWS FROM, with one column for each set-returning function.
 type rowsFromRows struct {
-	env   *expr.Env
-	args  rowMemory
-	sets  routineSets
-	plan  *plan.RowsFrom
-	steps []valueIterator // an element is nil once its function is exhausted
-	row   []datum.Datum
-	count int64
+	env    *expr.Env
+	args   rowMemory
+	values rowMemory // of the columns of kind plan.EachRow
+	sets   routineSets
+	plan   *plan.RowsFrom
+	steps  []valueIterator // an element is nil once its function is exhausted
+	row    []datum.Datum
+	count  int64
 }
 
 func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if r.steps == nil {
-		r.env.Row = nil
 		r.steps, r.row = make([]valueIterator, len(r.plan.Series)), make([]datum.Datum, r.plan.Width())
-		for i, s := range r.plan.Series {
-			var err error
-			if r.steps[i], err = openSeries(&r.args, &r.sets, s); err != nil {
-				return nil, false, err
-			}
-		}
-		r.args.keep()
 	}
 	if err := CheckCancel(ctx); err != nil {
 		return nil, false, err
 	}
+	r.values.release()
 	more := false
-	for i, step := range r.steps {
-		if r.row[i] = datum.Null; step == nil {
+	for i, s := range r.plan.Series {
+		if s.Kind != plan.EachRow {
 			continue
 		}
-		v, ok, err := step()
+		r.env.Row = nil
+		if _, err := r.values.eval(s.Args, r.row[i:i+1]); err != nil {
+			return nil, false, err
+		}
+	}
+	for i, s := range r.plan.Series {
+		if s.Kind == plan.EachRow {
+			continue
+		}
+		found, err := r.advance(i)
 		if err != nil {
 			return nil, false, err
 		}
-		if !ok {
-			r.steps[i] = nil
-			continue
-		}
-		r.row[i], more = v, true
+		more = more || found
 	}
 	if r.count++; r.plan.Ordinality {
 		r.row[len(r.steps)] = datum.NewInt(r.count)
@@ -92,9 +91,32 @@ func (r *rowsFromRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	return r.row, more, nil
 }
 
+// advance puts the next value of function i into the row. It reports whether the function had one.
+func (r *rowsFromRows) advance(i int) (found bool, err error) {
+	r.row[i] = datum.Null
+	if r.count == 0 {
+		r.env.Row = nil
+		if r.steps[i], err = openSeries(&r.args, &r.sets, r.plan.Series[i]); err != nil {
+			return false, err
+		}
+		r.args.keep()
+	}
+	if r.steps[i] == nil {
+		return false, nil
+	}
+	v, found, err := r.steps[i]()
+	if found {
+		r.row[i] = v
+	} else {
+		r.steps[i] = nil
+	}
+	return found, err
+}
+
 func (r *rowsFromRows) Close() {
 	r.sets.close()
 	r.args.release()
+	r.values.release()
 }
 
 // routineSets holds the open results of user-defined set-returning functions.

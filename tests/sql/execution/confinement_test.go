@@ -281,7 +281,7 @@ func TestStatementCannotSetItsOwnTenant(t *testing.T) {
 			s.want(sql, "0A000")
 		}
 		s.want("SELECT set_tenant(t.id) FROM tenant t JOIN task ON task.tenant_id = t.id WHERE task.id = 71", "7")
-		s.want("SELECT set_config('ssmr.tenant', '7', true), count_tasks()", "7 "+s.value("SELECT tasks_of(7)"))
+		s.want("SELECT set_config('ssmr.tenant', '7', true), count_tasks()", "7 3")
 		s.exec("ALTER FUNCTION tasks_of SET ssmr.tenant = ''")
 		s.want("SELECT sum(tasks_of(a.id)) FROM tenant a JOIN tenant b USING (id)", "60")
 		s.want("SELECT set_config('ssmr.tenant', '8', false), count(*) FROM country", "8 2")

@@ -64,5 +64,15 @@ SELECT count(DISTINCT n) FROM (SELECT one, unnest(ARRAY[gen_random_uuid()]) AS n
 SELECT count(DISTINCT n) FROM (SELECT rank() OVER (ORDER BY i / 2), sl_next() AS n FROM generate_series(1, 5) i) q;
 SELECT DISTINCT ON (i / 2) i / 2, sl_next() > 0 FROM generate_series(1, 5) i ORDER BY i / 2;
 SELECT sl_next() > 0;
+-- An item with an effect runs before the functions to its right, and once for each row.
+CREATE FUNCTION sl_settings() RETURNS SETOF text LANGUAGE plpgsql AS $$BEGIN RETURN NEXT current_setting('sl.key', true); RETURN NEXT 'end'; END$$;
+CREATE FUNCTION sl_set(text) RETURNS text LANGUAGE plpgsql AS $$BEGIN RETURN set_config('sl.key', $1, true); END$$;
+SELECT set_config('sl.key', 'a', true), sl_settings();
+SELECT sl_set(i::text), sl_settings() FROM generate_series(1, 3) i;
+SELECT sl_set(count(*)::text), unnest(ARRAY[current_setting('sl.key')]) FROM generate_series(1, 3) i;
+SELECT sl_settings(), sl_set('b');
+SELECT nextval('sl_calls'), sl_settings(), nextval('sl_calls') > 0 AS later LIMIT 1;
+SELECT count(DISTINCT n) FROM (SELECT nextval('sl_calls') AS n, sl_settings() FROM generate_series(1, 3)) q;
+DROP FUNCTION sl_settings, sl_set;
 DROP FUNCTION sl_next;
 DROP SEQUENCE sl_calls;
