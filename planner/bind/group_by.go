@@ -71,7 +71,7 @@ func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, 
 		if e.Star || len(e.Parts) != 1 {
 			break
 		}
-		c, _, err := b.columns.column(sel.from.scope, e)
+		c, _, err := b.columns.column(sel.from.scope, e, postgresColumns)
 		if err == nil {
 			return b.columns.reference(c, e), 0, nil
 		}

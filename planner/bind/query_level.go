@@ -64,12 +64,20 @@ func (s *Scope) outer() *Scope {
 }
 
 // findColumn resolves a column reference in s or, failing that, in the nearest enclosing scope that has a match.
+// A hidden column of ssmr matches only if no other column does.
 func (b *columnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
+	if c, in, err = b.findColumnOf(postgresColumns, s, ref); isUndefinedColumn(err) {
+		return b.findColumnOf(allColumns, s, ref)
+	}
+	return c, in, err
+}
+
+func (b *columnBinder) findColumnOf(set columnSet, s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
 			continue
 		}
-		found, r, e := b.column(in, ref)
+		found, r, e := b.column(in, ref, set)
 		if e == nil {
 			return found, in, nil
 		}

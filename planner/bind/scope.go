@@ -169,11 +169,24 @@ func (r *scopeRelation) rename(names []ast.Ident, what string) error {
 	return nil
 }
 
+// columnSet selects the columns that a name may refer to.
+type columnSet bool
+
+const (
+	// postgresColumns omits the hidden columns that only ssmr has, such as _revision. Applications use their names for other things.
+	postgresColumns columnSet = false
+	allColumns      columnSet = true
+)
+
+func (set columnSet) hasNamed(c *scopeColumn, name string) bool {
+	return c.name == name && (set == allColumns || !c.hidden || !strings.HasPrefix(name, "_"))
+}
+
 // column resolves a column reference in s only, without searching enclosing scopes.
-func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scopeRelation, error) {
+func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef, set columnSet) (scopeColumn, *scopeRelation, error) {
 	name := ref.Parts[len(ref.Parts)-1]
 	if len(ref.Parts) == 1 {
-		return b.bareColumn(s, name, ref)
+		return b.bareColumn(s, name, ref, set)
 	}
 	r, err := b.qualifier(s, ref.Parts[:len(ref.Parts)-1], ref)
 	if err != nil {
@@ -181,7 +194,7 @@ func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scope
 	}
 	var found *scopeColumn
 	for i := range r.columns {
-		if r.columns[i].name != name {
+		if !set.hasNamed(&r.columns[i], name) {
 			continue
 		}
 		if found != nil {
@@ -195,14 +208,14 @@ func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef) (scopeColumn, *scope
 	return *found, r, nil
 }
 
-func (b *columnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef) (found scopeColumn, in *scopeRelation, err error) {
+func (b *columnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef, set columnSet) (found scopeColumn, in *scopeRelation, err error) {
 	for _, r := range s.relations {
 		if err := b.budget.Interrupted(); err != nil {
 			return found, nil, err
 		}
 		for i := range r.columns {
 			c := &r.columns[i]
-			if c.name != name || c.merged {
+			if !set.hasNamed(c, name) || c.merged {
 				continue
 			}
 			if in != nil {

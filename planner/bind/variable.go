@@ -209,7 +209,7 @@ func (b *ExprBinder) chooseVariable(e *ast.ColumnRef, s *Scope) (*variableMatch,
 // namesColumn reports whether a name refers to a column or to the whole row of a relation.
 func (b *ExprBinder) namesColumn(e *ast.ColumnRef, s *Scope) bool {
 	if !e.Star {
-		_, _, err := b.columns.findColumn(s, e)
+		_, _, err := b.columns.findColumnOf(postgresColumns, s, e)
 		if failed := pgerror.As(err); s != nil && err == nil || failed != nil && failed.Code == pgerror.AmbiguousColumn {
 			return true
 		}
