@@ -167,7 +167,8 @@ func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	case *ast.Coalesce:
 		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.ctx, x...) })
 	case *ast.NullIf:
-		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) })
+		build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) }
+		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, b.implyingEquality("NULLIF", build))
 	case *ast.MinMax:
 		return b.bindWithArgs(e, p, e.Args, func(x []expr.Expr) (expr.Expr, error) { return b.minMax(e, x) })
 	case *ast.Cast:

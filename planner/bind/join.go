@@ -123,7 +123,7 @@ func (u *usingBinder) bind() (expr.Expr, error) {
 		}
 		lx, rx := u.binder.columns.reference(*l, u.join), u.binder.columns.reference(*r, u.join)
 		x, err := expr.NewOperator("=", lx, rx)
-		if err != nil {
+		if err := firstError(u.binder.exprs.checkImpliedOperator("USING", "=", lx, rx), err); err != nil {
 			return nil, At(err, u.join)
 		}
 		equal = append(equal, x)

@@ -51,7 +51,7 @@ func (b *ExprBinder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *Clause
 	if err != nil {
 		return nil, err
 	}
-	if err := b.collations.pairwiseKeys(op, left, right, ofLeft, ofRight); err != nil {
+	if err := firstError(b.checkRowOperator(op, left, right), b.collations.pairwiseKeys(op, left, right, ofLeft, ofRight)); err != nil {
 		return nil, At(err, n)
 	}
 	x, err := expr.NewRowCompare(op, left, right)
@@ -114,7 +114,8 @@ func (b *ExprBinder) distinct(e *ast.IsDistinct, p *ClauseContext) (expr.Expr, e
 	l, lok := e.L.(*ast.Row)
 	r, rok := e.R.(*ast.Row)
 	if !lok || !rok {
-		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsDistinct(x[0], x[1], e.Not) })
+		build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewIsDistinct(x[0], x[1], e.Not) }
+		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, b.implyingEquality("IS DISTINCT FROM", build))
 	}
 	if len(l.Args) != len(r.Args) {
 		return nil, pgerror.New(pgerror.SyntaxError, "unequal number of entries in row expressions").At(e.Position())
@@ -176,6 +177,9 @@ func (b *ExprBinder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.Hi}, func(high []expr.Expr) (expr.Expr, error) {
 		args := []expr.Expr{x, low, high[0]}
+		if err := firstError(b.checkImpliedOperator("BETWEEN", ">=", x, low), b.checkImpliedOperator("BETWEEN", "<=", x, high[0])); err != nil {
+			return nil, err
+		}
 		if _, err := b.collations.sortKeys(b.collations.inputs, args); err != nil {
 			return nil, err
 		}
@@ -212,7 +216,8 @@ func (b *ExprBinder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
-	return b.bindWithArgs(e, p, args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.ctx, x[0], x[1:], e.Not) })
+	build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.ctx, x[0], x[1:], e.Not) }
+	return b.bindWithArgs(e, p, args, b.implyingEquality("IN", build))
 }
 
 func (b *ExprBinder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Expr, error) {
@@ -229,6 +234,9 @@ func (b *ExprBinder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Exp
 		}
 		if rows[i], err = b.list(r.Args, p); err != nil {
 			return nil, err
+		}
+		if err := b.checkRowOperator("=", left, rows[i]); err != nil {
+			return nil, At(err, e)
 		}
 		args = append(args, r.Args...)
 	}
@@ -273,7 +281,9 @@ func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) 
 	types := make([]datum.Type, 0, len(whens)+1)
 	for i, w := range e.Whens {
 		if operand != nil {
-			whens[i].Cond, _, err = b.separateExpr(w.Cond, p)
+			if whens[i].Cond, _, err = b.separateExpr(w.Cond, p); err == nil {
+				err = At(b.checkImpliedOperator("CASE", "=", operand, whens[i].Cond), e)
+			}
 		} else {
 			whens[i].Cond, err = b.Condition(w.Cond, "CASE/WHEN", p)
 		}

@@ -81,6 +81,38 @@ func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, err
 	return x, err
 }
 
+// checkImpliedOperator fails if a construct that compares x with each of the others would need a user-defined operator to do so.
+func (b *ExprBinder) checkImpliedOperator(construct, name string, x expr.Expr, others ...expr.Expr) error {
+	op := ast.Operator{Name: name}
+	if stored := b.names.stored; stored != nil && !stored.recording || len(b.names.userOperators(op)) == 0 {
+		return nil
+	}
+	for _, other := range others {
+		if d, _, _ := b.chooseOperator(op, []expr.Expr{x, other}); d != nil {
+			return pgerror.NotSupported("a user-defined operator in %s", construct).WithHint("Use the operator %s directly.", name)
+		}
+	}
+	return nil
+}
+
+// checkRowOperator is like checkImpliedOperator for the fields of two rows.
+func (b *ExprBinder) checkRowOperator(name string, left, right []expr.Expr) (err error) {
+	for i := 0; i < min(len(left), len(right)) && err == nil; i++ {
+		err = b.checkImpliedOperator("a comparison of rows or with a subquery", name, left[i], right[i])
+	}
+	return err
+}
+
+// implyingEquality wraps the constructor of an expression that compares its first argument with the others.
+func (b *ExprBinder) implyingEquality(construct string, build func([]expr.Expr) (expr.Expr, error)) func([]expr.Expr) (expr.Expr, error) {
+	return func(x []expr.Expr) (expr.Expr, error) {
+		if err := b.checkImpliedOperator(construct, "=", x[0], x[1:]...); err != nil {
+			return nil, err
+		}
+		return build(x)
+	}
+}
+
 // operatorRank returns the rank of a user-defined operator. In stored text it hides a built-in operator only if it did so
 // when the text was stored, which is never the case with the usual search path.
 func (b *ExprBinder) operatorRank(d *catalog.Definition) int {

@@ -200,7 +200,7 @@ func (b *subqueryBinder) compareColumns(op string, values []expr.Expr, q *boundQ
 	if len(left) == 1 {
 		ofOperands = []*derivation{collations.inputs}
 	}
-	err := collations.pairwiseKeys(op, left, right, ofOperands, nil)
+	err := firstError(b.exprs.checkRowOperator(op, left, right), collations.pairwiseKeys(op, left, right, ofOperands, nil))
 	if err != nil {
 		return nil, nil, At(err, n)
 	}
@@ -255,7 +255,7 @@ func (b *subqueryBinder) compareQuery(e *ast.Binary, row *ast.Row, s *ast.Subque
 // value, so its fields can be used for key lookups.
 func (b *subqueryBinder) compareUncorrelated(op string, values []expr.Expr, q *boundQuery, known *outerRefs) (expr.Expr, error) {
 	right, err := b.fieldsOfQuery(q, known)
-	if err != nil {
+	if err := firstError(err, b.exprs.checkRowOperator(op, values, right)); err != nil {
 		return nil, err
 	}
 	return expr.NewRowCompare(op, values, right)
