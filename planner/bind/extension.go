@@ -31,11 +31,19 @@ func (r *Resolver) extensionInstalled(name string, schema object.OID) bool {
 	return d != nil
 }
 
+// ExtensionOfFunction returns the extension that claims a function name in its schema, or "".
+func ExtensionOfFunction(function string) string {
+	if function == "uuid_generate_v7" { // PostgreSQL's uuid-ossp lacks it, so applications define their own
+		return ""
+	}
+	return bundled.OfFunction(function)
+}
+
 // ExtensionSchemaOf returns the schema of the installed extension that has functions of the given name. The plan
 // becomes invalid if the extension changes, or if it is created in the search path.
 func (r *Resolver) ExtensionSchemaOf(function string) (schema object.OID, ok bool) {
-	name := bundled.OfFunction(function)
-	if name == "" || function == "uuid_generate_v7" { // PostgreSQL's uuid-ossp lacks it, so applications define their own
+	name := ExtensionOfFunction(function)
+	if name == "" {
 		return 0, false
 	}
 	for _, id := range r.SearchPath() {

@@ -47,7 +47,7 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	if err := b.checkExtensionTypeNames(x.Name, schema); err != nil {
+	if err := b.checkExtensionNames(x.Name, schema); err != nil {
 		return nil, err
 	}
 	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
@@ -55,8 +55,15 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	return p, nil
 }
 
-// checkExtensionTypeNames fails if the name of one of an extension's types is taken in a schema.
-func (b *binder) checkExtensionTypeNames(extension string, schema object.OID) error {
+// checkExtensionNames fails if the name of one of an extension's types is taken in a schema, or if the extension would hide a
+// routine there.
+func (b *binder) checkExtensionNames(extension string, schema object.OID) error {
+	for d := range b.Config.Catalog.Definitions.Values() {
+		isNamesake := d.Routine != nil && d.Schema == schema && bind.ExtensionOfFunction(d.Routine.Name) == extension
+		if isNamesake && hasBuiltinSignature(d.Routine) && !b.Names.MayReplaceExtensionFunction(d) {
+			return pgerror.New(duplicateFunction, "function %q already exists with same argument types", d.Routine.Name)
+		}
+	}
 	for _, t := range datum.ExtensionTypes() {
 		if t.Extension() != extension {
 			continue
@@ -78,8 +85,15 @@ func (b *binder) hiddenByExtension(d *catalog.Definition) bool {
 	if !ok || schema != d.Schema || b.actor().Superuser {
 		return false
 	}
-	return slices.ContainsFunc(builtinFunctions("", d.Routine.Name), func(f supportFunction) bool {
-		return slices.EqualFunc(f.args, d.Routine.InputTypes(), sameType)
+	return hasBuiltinSignature(d.Routine)
+}
+
+func hasBuiltinSignature(r *catalog.Routine) bool {
+	if r.Name == string(catalog.ModDateTime) { // expressions cannot call a trigger function, so builtinFunctions omits it
+		return len(r.InputTypes()) == 0
+	}
+	return slices.ContainsFunc(builtinFunctions("", r.Name), func(f supportFunction) bool {
+		return slices.EqualFunc(f.args, r.InputTypes(), sameType)
 	})
 }
 
@@ -103,7 +117,7 @@ func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
 	b.Privileges.RequireSchema(schema.ID, privilege.Create)
 	out := &plan.ChangeDefinitions{}
 	if schema.ID != d.Schema {
-		if err := b.checkExtensionTypeNames(d.Name, schema.ID); err != nil {
+		if err := b.checkExtensionNames(d.Name, schema.ID); err != nil {
 			return nil, err
 		}
 		moved := *d

@@ -7,7 +7,7 @@ import (
 )
 
 // TestExtensionHidesEarlierRoutines checks that a role cannot capture the calls of an extension by creating routines before
-// the extension is installed. PostgreSQL rejects CREATE EXTENSION instead.
+// the extension is installed, or by becoming their owner.
 func TestExtensionHidesEarlierRoutines(t *testing.T) {
 	testcluster.Run(t, testExtensionHidesEarlierRoutines)
 }
@@ -21,7 +21,13 @@ func testExtensionHidesEarlierRoutines(t *testing.T) {
 		RESET ROLE`)
 	s.want("SELECT soundex('Ada')", "mine")
 
-	s.exec("CREATE EXTENSION fuzzystrmatch; CREATE EXTENSION moddatetime")
+	s.want("CREATE EXTENSION fuzzystrmatch", "42723")
+	s.exec("CREATE SCHEMA apart; CREATE EXTENSION moddatetime SCHEMA apart")
+	s.want("ALTER EXTENSION moddatetime SET SCHEMA public", "42723")
+
+	s.exec(`ALTER FUNCTION soundex OWNER TO postgres; ALTER FUNCTION public.moddatetime OWNER TO postgres;
+		CREATE EXTENSION fuzzystrmatch; ALTER EXTENSION moddatetime SET SCHEMA public;
+		ALTER FUNCTION soundex(text) OWNER TO other; ALTER FUNCTION moddatetime() OWNER TO other`)
 	s.want("SELECT soundex('Ada')", "A300")
 	s.want("SELECT public.soundex('Ada')", "A300")
 	s.want("SELECT * FROM earlier", "mine")
