@@ -48,8 +48,8 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 		if isPermanent(&s) && img.Entries[s.Database] != nil {
 			img.Schemas = append(img.Schemas, s)
 			addEntry(s.ID, catalog.SchemaClass)
-		} else if isSystemSchema(s.ID) && snap.Entries.Get(s.ID) != nil {
-			addEntry(s.ID, catalog.SchemaClass)
+		} else if shared := snap.Entries.Get(s.ID); isSystemSchema(s.ID) && shared != nil {
+			img.Entries[s.ID] = shared // without the grants of one database, which are in that database's entry
 		}
 	}
 	if e := img.Entries[catalog.PublicSchema]; e != nil && len(e.Comments) == 0 { // the built-in comment is tied to the OID

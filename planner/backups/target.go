@@ -76,7 +76,7 @@ func (t *target) checkDatabases(snap *catalog.Snapshot) error {
 			continue
 		}
 		switch found := now.only(db).anyObject(); {
-		case found == "" && filled >= 0 && sortOrder(db) != sortOrder(t.img.Databases[filled]):
+		case found == "" && filled >= 0 && !sameTextRules(db, t.img.Databases[filled]):
 			return pgerror.New(pgerror.DuplicateDatabase, "database \"%s\" already exists with another collation than in the backup", db.Name).
 				WithHint("Drop the database first, or restore it under another name. The initial database of a cluster always has the collation C.")
 		case found == "":
@@ -92,12 +92,10 @@ func (t *target) checkDatabases(snap *catalog.Snapshot) error {
 	return nil
 }
 
-// sortOrder returns the catalog.Collation.Tag of a database. Its indexes and stored expressions depend on it.
-func sortOrder(db *catalog.Definition) string {
-	if db.Collation == nil {
-		return ""
-	}
-	return db.Collation.Tag
+// sameTextRules reports whether two databases have the same order and letters. Indexes and stored expressions depend on both.
+func sameTextRules(a, b *catalog.Definition) bool {
+	x, y := cmp.Or(a.Collation, &catalog.Collation{}), cmp.Or(b.Collation, &catalog.Collation{})
+	return x.Tag == y.Tag && x.CaseRules() == y.CaseRules()
 }
 
 // anyObject describes an object in the image that a new database would not have. It returns "" if there is none.
