@@ -50,7 +50,7 @@ func (c collation) String() string {
 func (c collation) options() string {
 	switch {
 	case c.SortsAsBytes:
-		return "LOCALE 'C'"
+		return "LC_COLLATE 'C'"
 	case c.Provider == "icu":
 		return "LOCALE_PROVIDER icu ICU_LOCALE " + sqlquote.Literal(c.Locale)
 	}
@@ -83,26 +83,31 @@ func (m *Migration) checkCollation(ctx context.Context) ([]finding, error) {
 	return []finding{f}, nil
 }
 
-// caseRulesQuery describes how the database's letters differ from those of Unicode, or returns "". ICU ignores LC_CTYPE, and the
-// built-in provider of PostgreSQL 17 has a locale of its own.
+// caseRulesQuery names the rules of the database's letters. ICU ignores LC_CTYPE, and the built-in provider of PostgreSQL 17 has a
+// locale of its own.
 const caseRulesQuery = `SELECT CASE
 	WHEN CASE d ->> 'datlocprovider' WHEN 'i' THEN '' WHEN 'b' THEN d ->> 'datlocale' ELSE d ->> 'datctype' END IN ('C', 'POSIX')
-		THEN 'only ASCII characters are letters'
-	WHEN upper('i') <> 'I' THEN 'the letter i has the case rules of Turkish'
-	ELSE '' END
+		THEN 'ASCII'
+	WHEN upper('i') <> 'I' THEN 'Turkish'
+	ELSE 'Unicode' END
 FROM (SELECT to_jsonb(p) FROM pg_database p WHERE datname = current_database()) db (d)`
 
-// checkCaseRules reports a source whose letters are not those of Unicode, which every database of ssmr follows.
+// checkCaseRules reports a target whose letters are not those of the source.
 func (m *Migration) checkCaseRules(ctx context.Context) ([]finding, error) {
-	difference, err := queryValue[string](ctx, m.source, caseRulesQuery)
-	if difference == "" || err != nil {
+	source, err := queryValue[string](ctx, m.source, caseRulesQuery)
+	if err != nil {
+		return nil, err
+	}
+	target, err := queryValue[string](ctx, m.target, caseRulesQuery)
+	if source == target || err != nil {
 		return nil, err
 	}
 	const subject = "LC_CTYPE of the database"
+	locale := map[string]string{"ASCII": "C", "Turkish": "tr_TR.UTF-8", "Unicode": "C.UTF-8"}[source]
 	return []finding{{Subject: subject,
-		Problem: difference + " in the source, but ssmr follows Unicode, so upper, lower, initcap, ILIKE and regular expressions would give other results",
-		Advice: "In the source, add COLLATE \"C\" to the columns and expressions that need the rules of ASCII. Then accept Unicode for the others with " +
-			skipFlag(subject) + "."}}, nil
+		Problem: fmt.Sprintf("the source has the letters of %s and the target those of %s, so upper, lower, initcap, ILIKE and regular expressions "+
+			"would give other results", source, target),
+		Advice: fmt.Sprintf("Create the target with \"LC_CTYPE '%s'\", or accept its letters with %s.", locale, skipFlag(subject))}}, nil
 }
 
 // language reduces the names of a locale to one form.

@@ -34,15 +34,16 @@ func testCollation(t *testing.T, p pair) {
 func testCaseRules(t *testing.T, p pair) {
 	const subject = "LC_CTYPE of the database"
 	p.source.recreate("LOCALE_PROVIDER icu ICU_LOCALE 'tr'")
-	contains(t, p.Run(1, "check"), "error: "+subject+": the letter i has the case rules of Turkish")
+	contains(t, p.Run(1, "check"), "error: "+subject+": the source has the letters of Turkish")
 	p.source.recreate("LOCALE 'C'")
 	p.source.run("CREATE TABLE person (id int PRIMARY KEY, name text); INSERT INTO person VALUES (1, 'Émile'), (2, 'émile')")
-	contains(t, p.Run(1, "run"), "error: "+subject+": only ASCII characters are letters", `COLLATE "C"`, "found 1 error")
+	contains(t, p.Run(1, "run"), "error: "+subject+": the source has the letters of ASCII", "LC_CTYPE 'C'", "found 1 error")
 	p.source.expectNoReplication()
 
 	// The remedy keeps the results.
-	p.source.run(`ALTER TABLE person ALTER name TYPE text COLLATE "C"; CREATE UNIQUE INDEX ON person (lower(name))`)
-	p.follow("--skip", subject)
+	p.source.run("CREATE UNIQUE INDEX ON person (lower(name))")
+	p.target.recreate("LC_CTYPE 'C'")
+	p.follow()
 	const query = "SELECT upper(name), lower(name), initcap(name), name ILIKE 'é%', name ~ '^[[:alpha:]]+$' FROM person ORDER BY id"
 	p.target.expect("postgres", query, p.source.run(query))
 }
