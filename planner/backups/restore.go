@@ -242,6 +242,7 @@ func (r *restoreRun) checkDescriptors() error {
 // selectDatabases reduces the image to the requested databases, and gives them their names in this cluster.
 func (r *restoreRun) selectDatabases(snap *catalog.Snapshot, req RestoreRequest) error {
 	r.initialDatabase = r.session.InitialDatabase
+	r.operator = r.session.User
 	name := cmp.Or(req.Database, r.reader.Manifest.Database)
 	if r.wholeCluster = name == ""; r.wholeCluster {
 		// If a database of the backup has the name of this cluster's initial database, all databases keep their names.

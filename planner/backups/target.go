@@ -22,6 +22,7 @@ type target struct {
 	wholeCluster bool
 	// addsPartitions means that the restore creates the partitions of the image that the cluster lacks.
 	addsPartitions  bool
+	operator        string // the role that runs the restore
 	initialDatabase string // the name of this cluster's initial database
 	// toInitial is the database of the image that is restored into the initial database, or nil.
 	toInitial *catalog.Definition
@@ -325,8 +326,9 @@ func (t *target) publishDatabase(snap *catalog.Snapshot, db *catalog.Definition,
 	return final
 }
 
-// mergeRoles returns the cluster's roles after the restore. An existing role keeps its attributes and its password, so
-// that a restore cannot lock out the operator.
+// mergeRoles returns the cluster's roles after the restore. An existing role keeps its password, and the operator's
+// also keeps its attributes, so that a restore cannot lock the operator out. Other roles must not keep theirs: an application that
+// has reconnected early may have become a superuser as the cluster's first client.
 func (t *target) mergeRoles(snap *catalog.Snapshot, newRoles map[object.RoleID]bool, databases map[object.OID]object.OID) ([]catalog.Role, error) {
 	filled := slices.Collect(maps.Values(databases))
 	roles := make(map[object.RoleID]catalog.Role)
@@ -348,6 +350,9 @@ func (t *target) mergeRoles(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 		case !t.wholeCluster && len(restored.DefaultPrivileges) == 0:
 			continue // a new version would conflict with concurrent changes of the role
 		default:
+			if t.wholeCluster && r.Name != t.operator {
+				r = withAttributesOf(r, restored)
+			}
 			r.Secret, r.Comment = cmp.Or(r.Secret, restored.Secret), cmp.Or(r.Comment, restored.Comment)
 			for _, m := range restored.MemberOf {
 				if !slices.ContainsFunc(r.MemberOf, func(own catalog.Membership) bool { return own.Role == m.Role }) {
@@ -363,6 +368,13 @@ func (t *target) mergeRoles(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 		roles[r.ID] = r
 	}
 	return slices.SortedFunc(maps.Values(roles), func(a, b catalog.Role) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// withAttributesOf returns r with the attributes of another role.
+func withAttributesOf(r, other catalog.Role) catalog.Role {
+	other.ID, other.Name, other.Secret, other.Comment = r.ID, r.Name, r.Secret, r.Comment
+	other.MemberOf, other.DefaultPrivileges = r.MemberOf, r.DefaultPrivileges
+	return other
 }
 
 // changedVersion differs from the version of every role, so it makes the oracle store the role.

@@ -207,6 +207,23 @@ func testRestoreBuiltInObjects(t *testing.T) {
 	}
 }
 
+// TestRestoreResetsAttributesOfRoles restores into a cluster whose first client was the application, which is therefore a superuser.
+func TestRestoreResetsAttributesOfRoles(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		source, url := connect(t, testcluster.Start(t, 1).Nodes[0], "postgres"), "file://"+t.TempDir()
+		query(t, source, "CREATE USER app CREATEDB; CREATE ROLE operator")
+		query(t, source, "BACKUP TO '%s'", url)
+
+		n := testcluster.Start(t, 1).Nodes[0]
+		query(t, connect(t, n, "postgres"), "CREATE USER app SUPERUSER BYPASSRLS; CREATE USER operator SUPERUSER")
+		conn := harness.Connect(t, n, func(c *pgx.ConnConfig) { c.User = "operator" })
+		query(t, conn, "RESTORE FROM '%s'", url)
+		const attributes = "SELECT rolsuper, rolbypassrls, rolcreatedb, rolcanlogin FROM pg_roles WHERE rolname = "
+		expect(t, conn, attributes+"'app'", "[false false true true]")
+		expect(t, conn, attributes+"'operator'", "[true false false true]")
+	})
+}
+
 // TestRestoreLargeCatalog restores schemas whose comments are larger than what one ordinary transaction could create.
 func TestRestoreLargeCatalog(t *testing.T) { testcluster.Run(t, testRestoreLargeCatalog) }
 
