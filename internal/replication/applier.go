@@ -189,6 +189,9 @@ func (a *applier) applyAll(logs []*raft.Log, results []any) error {
 
 // applyEntry applies an entry to the batch, and returns the results of its proposals.
 func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
+	if l.Term < a.term {
+		return nil, fmt.Errorf("%w: entry %d of term %d follows one of term %d", errInvariant, l.Index, l.Term, a.term)
+	}
 	kind := entryKind(l)
 	sum := kind == entryChecksum || kind == entryBackgroundChecksum
 	var stamp hlc.Timestamp

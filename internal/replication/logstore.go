@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
@@ -49,6 +51,13 @@ type logStore struct {
 	// replicate a command entry while it is still syncing the entry to its own disk. See log_sync.go.
 	canSyncAsync func() bool
 	appended     broadcast.Signal // woken after last has grown
+	// applied returns the index and the term of the state's last entry. It is nil while no state is open.
+	applied func() (index, term uint64, err error)
+
+	// writing is held from the checks of a change of the entries until it is stored. Raft appends, compacts and installs snapshots
+	// on three goroutines.
+	writing sleeplock.Mutex
+	votes   voteRecord
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
 	// ascending order.
@@ -64,6 +73,7 @@ type logStore struct {
 	recentBytes          int64
 	ahead                readAheadCache
 	retentions           map[*logRetention]struct{}
+	covered              uint64 // index of the stored snapshot
 	discardThrough       uint64          // no entry up to this index is kept as a trailing entry
 	replaced             replacedEntries // see raftLog; empty once the log has entries again
 	closed               bool
@@ -152,6 +162,18 @@ func (s *logStore) failReplica(what string, err error) error {
 	}
 	s.fatal(err)
 	runtime.Goexit()
+	return err
+}
+
+// errInvariant marks the errors that only a bug can cause.
+var errInvariant = errors.New("an invariant of the Raft log does not hold")
+
+// violation stops the replica instead of a write that would break an invariant, and returns the cause.
+func (s *logStore) violation(format string, args ...any) error {
+	err := fmt.Errorf("%w: %s", errInvariant, fmt.Sprintf(format, args...))
+	if s.fatal != nil {
+		s.fatal(err)
+	}
 	return err
 }
 
@@ -264,11 +286,10 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	s.mu.Lock()
-	closed, last := s.closed, s.last
-	s.mu.Unlock()
-	if closed {
-		return ErrStopped
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.checkAppend(logs); err != nil {
+		return err
 	}
 	b := s.space.NewWriteBatch()
 	early := s.ready.Load() && s.canSyncAsync != nil && s.canSyncAsync()
@@ -276,11 +297,6 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	var buf []byte
 	for i, l := range logs {
 		early = early && l.Type == raft.LogCommand
-		if last != 0 && l.Index != last+1 {
-			b.Close()
-			return fmt.Errorf("log entry %d cannot follow %d", l.Index, last)
-		}
-		last = l.Index
 		buf = appendLog(buf[:0], l)
 		sizes[i] = uint32(len(buf) + compressionSavings(l))
 		b.Set(logKey(l.Index), buf)
@@ -300,6 +316,30 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	}
 	s.recordStored(logs, sizes, nil)
 	b.Close()
+	return nil
+}
+
+// checkAppend fails unless entries continue the log, or the snapshot if the log is empty. A gap is no violation: a message can
+// wait for Raft while a snapshot is installed, and the leader then sends the right entries.
+func (s *logStore) checkAppend(logs []*raft.Log) error {
+	s.mu.Lock()
+	closed, last, term := s.closed, cmp.Or(s.last, s.covered), uint64(0)
+	if n := len(s.recent); n > 0 {
+		term = s.recent[n-1].Term
+	}
+	s.mu.Unlock()
+	if closed {
+		return ErrStopped
+	}
+	for _, l := range logs {
+		if l.Index != last+1 {
+			return fmt.Errorf("log entry %d cannot follow %d", l.Index, last)
+		}
+		if l.Term < term {
+			return s.violation("entry %d of term %d follows one of term %d", l.Index, l.Term, term)
+		}
+		last, term = l.Index, l.Term
+	}
 	return nil
 }
 
@@ -342,10 +382,11 @@ func (s *logStore) recordStored(logs []*raft.Log, sizes []uint32, early *storage
 	}
 }
 
-// snapshotTaken resets the log growth counters to cover only the entries after index.
+// snapshotTaken records that a snapshot at index is stored, and resets the log growth counters to cover only the later entries.
 func (s *logStore) snapshotTaken(index uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.covered = index
 	s.bytesSinceSnapshot, s.entriesSinceSnapshot = s.sizeBetween(index, s.last), 0
 	if s.last > index {
 		s.entriesSinceSnapshot = s.last - index

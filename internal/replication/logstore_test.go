@@ -93,6 +93,40 @@ func (f *logFixture) check(first, last uint64) {
 	}
 }
 
+// wantViolation checks that a call has failed an assertion, and has stopped the replica.
+func (f *logFixture) wantViolation(what string, err error) {
+	f.t.Helper()
+	if !errors.Is(err, errInvariant) || len(f.fatal) != 1 {
+		f.t.Errorf("%s: got %v and the failures %v, want one violation", what, err, f.fatal)
+	}
+	f.fatal = nil
+}
+
+// Raft has chosen to compact entries 1 to 10 of 12. Before it does, a new leader removes the last two.
+func TestLateCompactionKeepsTheLastEntry(t *testing.T) {
+	f := newLogFixture(t, Limits{TrailingEntries: 1})
+	f.append(1, 12, 10)
+	f.log.snapshotTaken(10)
+	if err := errors.Join(f.log.DeleteRange(11, 12), f.log.DeleteRange(1, 10)); err != nil {
+		t.Fatal(err)
+	}
+	f.check(10, 10)
+}
+
+func TestAppliedEntriesAreNotDeleted(t *testing.T) {
+	f := newLogFixture(t, Limits{})
+	f.append(1, 12, 10)
+	appliedTerm := uint64(2)
+	f.log.applied = func() (index, term uint64, err error) { return 10, appliedTerm, nil }
+	f.wantViolation("an applied entry", f.log.DeleteRange(10, 12))
+	f.check(1, 12)
+	appliedTerm = 3 // the state has come from another replica
+	if err := f.log.DeleteRange(10, 12); err != nil {
+		t.Fatal(err)
+	}
+	f.check(1, 9)
+}
+
 func TestLogStore(t *testing.T) {
 	f := newLogFixture(t, Limits{TrailingBytes: 1 << 20, TrailingEntries: 3})
 	f.check(0, 0)
@@ -109,10 +143,12 @@ func TestLogStore(t *testing.T) {
 	f.check(1, 899)
 	f.append(900, 950, 20)
 	f.check(1, 950)
-	if err := f.log.DeleteRange(100, 200); err == nil {
-		t.Error("a deletion left a hole in the log")
-	}
+	f.wantViolation("a hole in the log", f.log.DeleteRange(100, 200))
+	f.wantViolation("a prefix without a snapshot", f.log.DeleteRange(1, 500))
+	f.wantViolation("an earlier term", f.log.StoreLog(&raft.Log{Index: 951, Term: 1}))
 	// Delete a prefix. Some trailing entries are retained.
+	f.log.snapshotTaken(949)
+	f.wantViolation("a suffix in the snapshot", f.log.DeleteRange(949, 950))
 	if err := f.log.DeleteRange(1, 500); err != nil {
 		t.Fatal(err)
 	}
@@ -124,6 +160,7 @@ func TestLogStore(t *testing.T) {
 	f.append(951, 960, 10)
 	// Entries that are retained for a follower are not deleted.
 	release := f.log.retainFrom(955)
+	f.log.snapshotTaken(959)
 	if err := f.log.DeleteRange(948, 959); err != nil {
 		t.Fatal(err)
 	}
@@ -137,6 +174,7 @@ func TestLogStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.check(0, 0)
+	f.log.snapshotTaken(1999)
 	f.append(2000, 2001, 10)
 	f.check(2000, 2001)
 	f.log.close()
@@ -154,6 +192,7 @@ func TestLogRetentionByBytes(t *testing.T) {
 	if f.full != 0 {
 		t.Error("the log is already full")
 	}
+	f.log.covered = 29
 	if err := f.log.DeleteRange(1, 29); err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +237,10 @@ func TestDelayedAppendIncludesNewerEntries(t *testing.T) {
 			t.Errorf("%+v: the last entry is %d", test, last)
 		}
 	}
-	f.append(8, 40, 10)
+	if err := f.log.DeleteRange(7, 7); err != nil {
+		t.Fatal(err)
+	}
+	f.append(7, 40, 10)
 	if n := len(f.log.appendNewer(request(8, 8), 2)); n != entriesPerMessage {
 		t.Errorf("a message has %d entries", n)
 	}

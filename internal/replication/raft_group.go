@@ -130,6 +130,7 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if g.logs, err = openLog(logSpace, g.limits, g.fail, g.requestCompaction); err != nil {
 		return nil, err
 	}
+	g.logs.applied = func() (index, term uint64, err error) { return readApplied(g.space) }
 	if g.snapshots, err = openSnapshots(cfg.ID, h.self, g.logs); err != nil {
 		return nil, err
 	}

@@ -128,3 +128,20 @@ func testEntriesWithinSnapshotCommitNothingNewer(t *testing.T) {
 		t.Errorf("the commit index is %d, want at most 100", got)
 	}
 }
+
+// A message can be trimmed to one snapshot, and reach Raft after the next one has emptied the log.
+func TestDelayedEntriesDoNotStartTheLog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newScriptedLeader(t)
+		delayed := trimToSnapshot(&raft.AppendEntriesRequest{
+			RPCHeader: rpcHeader(l.from), Term: l.term, PrevLogEntry: 100, PrevLogTerm: l.term,
+			Entries: []*raft.Log{{Index: 101, Term: l.term, Type: raft.LogNoop}},
+		}, 100)
+		l.install(200)
+		if _, err := l.to.transport.handle(t.Context(), delayed, nil); err != nil {
+			t.Fatal(err)
+		}
+		l.append(200, 202, 0)
+		l.wantLog(201, 202)
+	})
+}

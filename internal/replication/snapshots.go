@@ -52,6 +52,7 @@ func openSnapshots(group object.RaftGroupID, node object.NodeID, log *logStore) 
 	if s.current, err = decodeSnapshotRecord(value); err != nil {
 		return nil, fmt.Errorf("%w: invalid snapshot record: %v", storage.ErrCorrupt, err)
 	}
+	log.covered = s.current.Index
 	return s, nil
 }
 
@@ -229,6 +230,8 @@ func (s *snapshotStore) record(r snapshotRecord, truncate bool) error {
 	defer b.Close()
 	b.Set([]byte{keySnapshot}, text)
 	if truncate {
+		s.log.writing.Lock()
+		defer s.log.writing.Unlock()
 		b.DeleteRange([]byte{keyLog}, []byte{keyLog + 1})
 		s.log.mu.Lock()
 		s.log.replaced = replacedEntries{after: r.Index, last: max(s.log.last, s.log.replaced.last)}

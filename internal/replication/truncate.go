@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/ssmr/ssmr/internal/storage"
 )
@@ -17,47 +16,65 @@ func (g *RaftGroup) DiscardLog(ctx context.Context, through uint64) error {
 	return g.Compact(ctx)
 }
 
-// DeleteRange removes a suffix that conflicts with the leader's log, the whole log, or a prefix that a snapshot
-// covers. When it removes a prefix, it keeps the trailing entries that Limits specifies and the entries retained
-// for state transfers.
+// DeleteRange removes a prefix that the snapshot covers, or a suffix that conflicts with the leader's log. When it removes a
+// prefix, it keeps the trailing entries that Limits specifies and the entries retained for state transfers.
+//
+// Only the snapshot tells the two apart. A compaction's range may have become the whole log since Raft chose it.
 func (s *logStore) DeleteRange(from, to uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
-		return ErrStopped
-	}
-	if s.last == 0 || from > s.last || to < s.first || from > to {
-		s.mu.Unlock()
-		return nil
-	}
-	prefix := from <= s.first && to < s.last
-	if prefix {
-		to = s.truncatable(to)
-	} else if to < s.last {
-		s.mu.Unlock()
-		return fmt.Errorf("cannot delete log entries %d to %d from the middle of the log (%d to %d)", from, to, s.first, s.last)
-	}
+	closed, first, last, covered := s.closed, s.first, s.last, s.covered
 	s.mu.Unlock()
-	if prefix && to == 0 {
+	switch {
+	case closed:
+		return ErrStopped
+	case last == 0 || from > last || to < first || from > to:
+		return nil
+	case to <= covered:
+		return s.deletePrefix(to)
+	case to < last || from <= covered:
+		return s.violation("entries %d to %d are neither in the snapshot at %d nor a suffix after it, which would end at %d", from, to, covered, last)
+	}
+	return s.deleteSuffix(from)
+}
+
+// deletePrefix and deleteSuffix update the in-memory bounds before they delete the keys. A concurrent reader would otherwise
+// mistake a truncated entry for corruption. The caller holds writing.
+func (s *logStore) deletePrefix(to uint64) error {
+	s.mu.Lock()
+	if to = s.truncatable(to); to == 0 {
+		s.mu.Unlock()
 		return nil
 	}
+	s.dropBefore(to + 1)
+	s.mu.Unlock()
+	return s.deleteKeys([]byte{keyLog}, logKey(to+1))
+}
 
+func (s *logStore) deleteSuffix(from uint64) error {
+	if s.applied != nil {
+		index, term, err := s.applied()
+		if err != nil {
+			return err
+		}
+		// After a state transfer, the log may have other entries than those that the state has applied.
+		if own, found, err := s.entryID(index); err != nil {
+			return err
+		} else if found && own.term == term && from <= index {
+			return s.violation("the entries from %d cannot be deleted, because entry %d is applied", from, index)
+		}
+	}
+	s.mu.Lock()
+	s.dropFrom(from)
+	s.mu.Unlock()
+	return s.deleteKeys(logKey(from), []byte{keyLog + 1})
+}
+
+func (s *logStore) deleteKeys(start, end []byte) error {
 	b := s.space.NewWriteBatch()
 	defer b.Close()
-	if prefix {
-		b.DeleteRange([]byte{keyLog}, logKey(to+1))
-	} else {
-		b.DeleteRange(logKey(from), []byte{keyLog + 1})
-	}
-	// Update the in-memory bounds before deleting the keys. A concurrent reader would otherwise mistake a truncated
-	// entry for corruption.
-	s.mu.Lock()
-	if prefix {
-		s.dropBefore(to + 1)
-	} else {
-		s.dropFrom(from)
-	}
-	s.mu.Unlock()
+	b.DeleteRange(start, end)
 	return b.Commit(storage.NoSync)
 }
 
