@@ -166,9 +166,6 @@ func logRuns(space *storage.Space) ([]logRun, error) {
 	return runs, it.Close()
 }
 
-// keyCurrentTerm is the key under which hashicorp/raft stores its term.
-var keyCurrentTerm = []byte("CurrentTerm")
-
 // raiseTerm makes Raft's stored term at least as high as the given term and the term of the last log entry.
 func (s *logStore) raiseTerm(term uint64) error {
 	last, _, err := s.entryID(s.last)

@@ -1,32 +1,90 @@
 package replication
 
 import (
+	"bytes"
 	"encoding/binary"
 	"fmt"
 
+	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
-// stableKey returns the log store key for a key of Raft's StableStore, which holds the term and the vote.
+// The keys under which hashicorp/raft stores its term and its vote.
+var (
+	keyCurrentTerm   = []byte("CurrentTerm")
+	keyVoteTerm      = []byte("LastVoteTerm")
+	keyVoteCandidate = []byte("LastVoteCand")
+)
 
+// stableKey returns the log store key for a key of Raft's StableStore, which holds the term and the vote.
 func stableKey(key []byte) []byte { return append([]byte{keyStable}, key...) }
 
-// Set stores a value durably.
+// voteRecord serializes the changes of the term and the vote.
+type voteRecord struct {
+	mu   sleeplock.Mutex
+	term []byte // the term of the vote whose candidate Raft is about to store
+}
+
+// Set stores a value durably, except for the term of a vote. Raft stores the candidate next, and both are written together. A
+// crash between two writes would leave a vote for the previous candidate in the new term, which Raft would repeat without
+// comparing the logs.
 func (s *logStore) Set(key, value []byte) error {
-	s.mu.Lock()
-	closed := s.closed
-	s.mu.Unlock()
-	err := ErrStopped
-	if !closed {
-		b := s.space.NewWriteBatch()
-		defer b.Close()
-		b.Set(stableKey(key), value)
-		err = b.Commit(storage.Sync)
-	}
-	if err != nil {
+	if err := s.set(key, value); err != nil {
 		return s.failReplica(fmt.Sprintf("could not store %s", key), err)
 	}
 	return nil
+}
+
+func (s *logStore) set(key, value []byte) error {
+	s.votes.mu.Lock()
+	defer s.votes.mu.Unlock()
+	s.mu.Lock()
+	closed := s.closed
+	s.mu.Unlock()
+	if closed {
+		return ErrStopped
+	}
+	b := s.space.NewWriteBatch()
+	defer b.Close()
+	var err error
+	switch {
+	case bytes.Equal(key, keyVoteTerm):
+		s.votes.term = bytes.Clone(value)
+		return nil
+	case bytes.Equal(key, keyVoteCandidate):
+		err = s.checkVote(s.votes.term, value)
+		b.Set(stableKey(keyVoteTerm), s.votes.term)
+	case bytes.Equal(key, keyCurrentTerm):
+		_, err = s.checkTermGrows(key, value)
+	}
+	if err != nil {
+		return err
+	}
+	b.Set(stableKey(key), value)
+	return b.Commit(storage.Sync)
+}
+
+// checkTermGrows fails if a term is below the one that is stored under key. It reports whether they are equal.
+func (s *logStore) checkTermGrows(key, term []byte) (same bool, err error) {
+	stored, _, err := s.space.Get(nil, stableKey(key))
+	order := bytes.Compare(term, stored) // both are big-endian
+	if err == nil && (order < 0 || len(term) != 8) {
+		err = fmt.Errorf("%w: %s would change from %#x to %#x", errInvariant, key, stored, term)
+	}
+	return order == 0, err
+}
+
+// checkVote fails unless a vote is the first of its term, or repeats that vote.
+func (s *logStore) checkVote(term, candidate []byte) error {
+	same, err := s.checkTermGrows(keyVoteTerm, term)
+	if !same || err != nil {
+		return err
+	}
+	first, found, err := s.space.Get(nil, stableKey(keyVoteCandidate))
+	if found && !bytes.Equal(first, candidate) {
+		return fmt.Errorf("%w: votes for %s and %s in term %#x", errInvariant, first, candidate, term)
+	}
+	return err
 }
 
 // Get reads a value.
