@@ -57,6 +57,16 @@ func (s *logStore) entryID(index uint64) (entryID, bool, error) {
 	return id, true, nil
 }
 
+// contradicts reports whether the log belongs to another history than a state whose last entry has the given index and term.
+// Its entries from there on were never committed.
+func (s *logStore) contradicts(index, term uint64) (bool, error) {
+	if same, found, err := s.entryID(index); found || err != nil {
+		return same.term != term, err
+	}
+	next, found, err := s.entryID(max(index+1, s.first))
+	return found && next.term < term, err
+}
+
 // keyTerms is a key of Space.Meta. Its value is the term history, which outlives log truncation. The history has one
 // record for each earlier term in which entries were applied, oldest first. A record is the last index applied in
 // the term (8 bytes), followed by the term (8 bytes).

@@ -160,8 +160,11 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	return g, g.snapshots.advance(g.applier.index, g.applier.term)
 }
 
-// replayLog applies the entries of the log up to an index. Raft must not be running.
+// replayLog applies the entries of the log up to an index, unless a state transfer has superseded them. Raft must not be running.
 func (g *RaftGroup) replayLog(upto uint64) error {
+	if outdated, err := g.logs.contradicts(g.applier.index, g.applier.term); outdated || err != nil {
+		return err
+	}
 	first, last, _ := g.logs.extent()
 	for index := max(first, g.applier.index+1); index <= min(last, upto); index++ {
 		l := new(raft.Log)

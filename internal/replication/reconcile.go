@@ -107,6 +107,13 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	if i := slices.IndexFunc(runs, func(r logRun) bool { return r.first <= base+1 && base <= r.last }); i >= 0 {
 		kept = runs[i]
 	}
+	// The run is read on its own, because openLog rejects a log with gaps.
+	run := &logStore{space: logSpace, first: kept.first, last: kept.last}
+	if outdated, err := run.contradicts(applied, term); err != nil {
+		return result, err
+	} else if outdated {
+		kept = logRun{}
+	}
 	result.LastIndex = max(base, kept.last)
 	result.LogKept = len(runs) > 0 && kept == runs[len(runs)-1]
 	b := logSpace.NewWriteBatch()

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log *storage.Store) {
@@ -138,4 +140,42 @@ func testReconcileLaterMember(t *testing.T) {
 	if got := c.add("x 1"); got != 2 {
 		t.Errorf("x is %d", got)
 	}
+}
+
+// A copy of the log has entries that a later leader has replaced, and the state has applied the replacements.
+func TestReconcileDiscardsSupersededEntries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newStableLeaderCluster(t, nil)
+		c.add("x 1")
+		deposed := c.leader()
+		if err := deposed.group.Compact(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.net.split(deposed.id, true)
+		for range 20 {
+			_ = deposed.group.raft.Barrier(0)
+		}
+		time.Sleep(time.Millisecond)
+		oldLog, oldLast := deposed.disk.Copy(), deposed.lastIndex()
+		c.leader(deposed.id)
+		c.net.split(deposed.id, false)
+		poll.Until(t, "the end of the old term", func() bool { return !deposed.group.IsLeader() })
+		c.add("x 1")
+		c.equal()
+		c.stop(deposed.id)
+		applied := deposed.group.AppliedIndex()
+		if applied >= oldLast {
+			t.Fatalf("the state is at %d, which is not within the old log up to %d", applied, oldLast)
+		}
+
+		deposed.logDisk = oldLog
+		state, log := openStores(t, deposed.disk, oldLog)
+		groups, err := Reconcile(ReconcileConfig{State: state, Log: log})
+		if err := errors.Join(err, state.Close(), log.Close()); err != nil || len(groups) != 1 || groups[0].LastIndex != applied || groups[0].LogKept {
+			t.Fatalf("got %+v, %v; want no log after the applied index %d", groups, err, applied)
+		}
+		c.start(deposed.id)
+		c.add("x 1")
+		c.equal()
+	})
 }
