@@ -62,7 +62,7 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 	if e, ok := m.sm.(CostEstimator); ok {
 		cost += e.Estimate(command)
 	}
-	p, err := m.Enqueue(command, cost)
+	p, err := m.Enqueue(CurrentTerm, command, cost)
 	if err != nil {
 		return nil, err
 	}
@@ -73,9 +73,10 @@ func (m *Machine) Propose(ctx context.Context, command []byte) (any, error) {
 // Call Proposal.Result to wait for the result. Commands that reach the log are in the order of the calls to Enqueue
 // and EnqueueSingleEntry. After an error, the command will never be in the log.
 //
-// cost is the estimated CPU time to execute the command, or 0 if that is negligible. See Limits.BatchCost.
-func (m *Machine) Enqueue(command []byte, cost time.Duration) (Proposal, error) {
-	return m.enqueueOne(AddressedCommand{m.id, command}, cost, 0)
+// The command is appended only in the given term, which is that of the caller's checks, or CurrentTerm. cost is the estimated CPU
+// time to execute the command, or 0 if that is negligible. See Limits.BatchCost.
+func (m *Machine) Enqueue(term uint64, command []byte, cost time.Duration) (Proposal, error) {
+	return m.enqueueOne(term, AddressedCommand{m.id, command}, cost, 0)
 }
 
 // open loads the state machine.

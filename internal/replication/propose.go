@@ -23,7 +23,7 @@ type proposal struct {
 	bytes    int
 	cost     time.Duration
 	kind     byte   // if not zero, the proposal is not a command, and gets its own log entry of this kind
-	term     uint64 // the Raft term in which the proposal was queued
+	term     uint64 // the only Raft term in which the proposal may be appended
 	done     chan proposalResult
 
 	// These fields are guarded by the queue's mutex. Once a proposal has been taken from the queue for a log entry,
@@ -182,6 +182,9 @@ func (q *proposalQueue) length() int {
 	return len(q.list)
 }
 
+// CurrentTerm stands for the term in which Enqueue is called.
+const CurrentTerm = 0
+
 // Proposal is a handle for a queued command or single-entry commit. It is not safe for concurrent use.
 type Proposal struct {
 	p *proposal
@@ -192,7 +195,7 @@ type Proposal struct {
 // atomically, in one log entry. The commands are applied only if all state machines agree (see
 // SingleEntryParticipant). Each command must address a different state machine. If there are several commands,
 // Proposal.Result returns an []any in their order. cost is the total for all commands.
-func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Duration) (Proposal, error) {
+func (g *RaftGroup) EnqueueSingleEntry(term uint64, commands []AddressedCommand, cost time.Duration) (Proposal, error) {
 	for i := range commands {
 		for _, other := range commands[:i] {
 			if other.To == commands[i].To {
@@ -201,22 +204,22 @@ func (g *RaftGroup) EnqueueSingleEntry(commands []AddressedCommand, cost time.Du
 		}
 	}
 	p := g.newProposal()
-	p.commands, p.cost = commands, cost
+	p.term, p.commands, p.cost = term, commands, cost
 	return g.enqueue(p)
 }
 
 // propose replicates a command, or an entry of another kind, and returns the result.
 func (g *RaftGroup) propose(ctx context.Context, c AddressedCommand, kind byte) (any, error) {
-	p, err := g.enqueueOne(c, time.Duration(len(c.Command))*byteCost, kind)
+	p, err := g.enqueueOne(CurrentTerm, c, time.Duration(len(c.Command))*byteCost, kind)
 	if err != nil {
 		return nil, err
 	}
 	return p.Result(ctx)
 }
 
-func (g *RaftGroup) enqueueOne(c AddressedCommand, cost time.Duration, kind byte) (Proposal, error) {
+func (g *RaftGroup) enqueueOne(term uint64, c AddressedCommand, cost time.Duration, kind byte) (Proposal, error) {
 	p := g.newProposal()
-	p.single[0], p.cost, p.kind = c, cost, kind
+	p.term, p.single[0], p.cost, p.kind = term, c, cost, kind
 	p.commands = p.single[:]
 	return g.enqueue(p)
 }
@@ -235,7 +238,9 @@ func (g *RaftGroup) enqueue(p *proposal) (Proposal, error) {
 		g.free(p)
 		return Proposal{}, err
 	}
-	p.term = g.raft.CurrentTerm()
+	if p.term == CurrentTerm {
+		p.term = g.raft.CurrentTerm()
+	}
 	if g.raft.State() != raft.Leader || g.ctx.Err() != nil {
 		g.free(p)
 		return Proposal{}, g.notLeader()
@@ -282,6 +287,7 @@ func (r Proposal) Result(ctx context.Context) (any, error) {
 // inFlightEntry is a log entry that this replica has submitted to Raft.
 type inFlightEntry struct {
 	g         *RaftGroup
+	term      uint64
 	data      []byte
 	batch     []*proposal
 	future    atomic.Pointer[raft.ApplyFuture] // nil until Raft has accepted the entry
@@ -304,7 +310,12 @@ func (g *RaftGroup) proposeBatch(batch []*proposal) {
 		g.queue.entryResolved()
 		return
 	}
-	f := &inFlightEntry{g: g, data: encodeEntry(batch, stamp), batch: batch}
+	g.submit(batch, stamp)
+}
+
+// submit passes proposals of one term to Raft. If the term ends first, checkProposalTerm rejects the entry.
+func (g *RaftGroup) submit(batch []*proposal, stamp hlc.Timestamp) {
+	f := &inFlightEntry{g: g, term: batch[0].term, data: encodeEntry(batch, stamp), batch: batch}
 	g.lastProposed.Store(f)
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)
@@ -327,6 +338,21 @@ func (g *RaftGroup) rejectEarlierTerms(batch []*proposal) []*proposal {
 	}
 	return current
 }
+
+var errTermEnded = errors.New("the entry was proposed in an earlier term")
+
+// checkProposalTerm fails if Raft is about to append the in-flight entry in another term than that of its proposals. Raft
+// chooses the term only now, so no earlier check can rule that out. The error makes this replica step down.
+func (g *RaftGroup) checkProposalTerm(logs []*raft.Log) error {
+	f := g.lastProposed.Load()
+	if f != nil && slices.ContainsFunc(logs, func(l *raft.Log) bool { return f.is(l) && l.Term != f.term }) {
+		return errTermEnded
+	}
+	return nil
+}
+
+// is reports whether l is this entry, which is recognized by the address of its data.
+func (f *inFlightEntry) is(l *raft.Log) bool { return len(l.Data) > 0 && &l.Data[0] == &f.data[0] }
 
 // watchdogInterval is how long an entry may be in flight before a goroutine starts to wait for its Raft future.
 const watchdogInterval = 5 * time.Millisecond
@@ -375,14 +401,14 @@ func (g *RaftGroup) proposeLoop() {
 }
 
 // resolveOwnEntry searches committed entries for the one that this replica proposed last, and resolves it. It
-// returns that entry and its position in logs, or nil. The entry is recognized by the address of its data.
+// returns that entry and its position in logs, or nil.
 func (g *RaftGroup) resolveOwnEntry(logs []*raft.Log) (*inFlightEntry, int) {
 	f := g.lastProposed.Load()
 	if f == nil {
 		return nil, 0
 	}
 	for i, l := range logs {
-		if len(l.Data) > 0 && &l.Data[0] == &f.data[0] {
+		if f.is(l) {
 			f.resolve()
 			return f, i
 		}
@@ -465,7 +491,7 @@ func (f *inFlightEntry) fail(err error) {
 func (g *RaftGroup) proposalError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress),
-		errors.Is(err, raft.ErrEnqueueTimeout):
+		errors.Is(err, raft.ErrEnqueueTimeout), errors.Is(err, errTermEnded):
 		return g.notLeader() // Raft did not append the entry
 	}
 	return fmt.Errorf("%w: %w", transport.ErrInterrupted, err)

@@ -65,7 +65,7 @@ func testQueuedCommandsEndWithTheirTerm(t *testing.T) {
 	defer resume()
 	leader.machine.beforeApply.Store(new(func() { <-stalled }))
 	enqueue := func(command string) Proposal {
-		p, err := leader.group.Enqueue([]byte(command), 0)
+		p, err := leader.group.Enqueue(CurrentTerm, []byte(command), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,4 +116,30 @@ func testCommandsThatAwaitTheClockEndWithTheirTerm(t *testing.T) {
 	if _, err := leader.group.Propose(t.Context(), []byte("x 1")); !errors.As(err, new(*transport.NotLeader)) {
 		t.Errorf("the command returned %v, want NotLeader", err)
 	}
+}
+
+// The leadership can also leave and return after the proposer's checks, and after the queue's.
+func TestCommandsAreAppendedOnlyInTheirTerm(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newStableLeaderCluster(t, nil)
+		leader, other := c.leader(), c.follower()
+		g, term := leader.group.RaftGroup, leader.group.Role().Term
+		c.transfer(leader, other)
+		c.transfer(other, leader)
+
+		queued, err := leader.group.Enqueue(term, []byte("x 10"), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		submitted := &proposal{term: term, commands: []AddressedCommand{{7, []byte("x 100")}}, taken: true, done: make(chan proposalResult, 1)}
+		g.submit([]*proposal{submitted}, 0)
+		for _, p := range []Proposal{queued, {submitted, g}} {
+			if _, err := p.Result(t.Context()); !errors.As(err, new(*transport.NotLeader)) {
+				t.Errorf("a command of an earlier term returned %v, want NotLeader", err)
+			}
+		}
+		if got := c.add("x 1"); got != 1 {
+			t.Errorf("the next command returned %d, want 1", got)
+		}
+	})
 }

@@ -238,7 +238,7 @@ func (g *RaftGroup) start(cfg RaftGroupConfig) (err error) {
 	if err := h.stored.put(storedReplica{Group: g.id, Member: g.member, HasData: true}); err != nil {
 		return err
 	}
-	if g.raft, err = raft.NewRaft(config, g.applier, raftLog{g.logs}, g.logs, g.snapshots, g.transport); err != nil {
+	if g.raft, err = raft.NewRaft(config, g.applier, raftLog{g.logs, g.checkProposalTerm}, g.logs, g.snapshots, g.transport); err != nil {
 		return err
 	}
 	g.logs.canSyncAsync = func() bool { return g.raft.State() == raft.Leader && len(g.lease.currentVoters()) > 1 }

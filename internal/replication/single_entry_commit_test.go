@@ -190,7 +190,7 @@ func testSingleEntryCommitIsAtomic(t *testing.T) {
 
 // proposeSingleEntry calls EnqueueSingleEntry and waits for the results. There must be several commands.
 func proposeSingleEntry(ctx context.Context, g *RaftGroup, commands []AddressedCommand) ([]any, error) {
-	p, err := g.EnqueueSingleEntry(commands, 0)
+	p, err := g.EnqueueSingleEntry(CurrentTerm, commands, 0)
 	if err != nil {
 		return nil, err
 	}

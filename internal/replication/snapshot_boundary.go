@@ -62,7 +62,18 @@ func (t *raftTransport) hasSnapshotEntry(ctx context.Context, req *raft.InstallS
 // raftLog is the log as Raft sees it. If a snapshot has replaced a longer, conflicting log, Raft expects the entries
 // between the snapshot and the end of that log to exist. raftLog reports them as entries of term 0. They conflict with
 // the entries of every leader, so Raft overwrites them and corrects its last index.
-type raftLog struct{ *logStore }
+type raftLog struct {
+	*logStore
+	admit func([]*raft.Log) error // may reject entries before they are stored
+}
+
+// StoreLogs appends entries.
+func (s raftLog) StoreLogs(logs []*raft.Log) error {
+	if err := s.admit(logs); err != nil {
+		return err
+	}
+	return s.logStore.StoreLogs(logs)
+}
 
 // GetLog reads an entry.
 func (s raftLog) GetLog(index uint64, l *raft.Log) error {

@@ -46,7 +46,7 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 	lagging := c.follower()
 	c.stop(lagging.id)
 	c.net.split(deposed.id, true)
-	if _, err := deposed.group.Enqueue([]byte("x 100"), 0); err != nil {
+	if _, err := deposed.group.Enqueue(CurrentTerm, []byte("x 100"), 0); err != nil {
 		t.Fatal(err)
 	}
 	for range 3 {

@@ -127,7 +127,7 @@ func testSplitRaftGroup(t *testing.T) {
 	_, proposeErr := old.Propose(t.Context(), []byte("x 100"))
 	_, checksumErr := old.TakeChecksum(t.Context())
 	_, openErr := leader.group.Machine(leavingMachine)
-	both, err := leader.group.EnqueueSingleEntry([]AddressedCommand{{7, []byte("x 100")}, {leavingMachine, []byte("x 100")}}, 0)
+	both, err := leader.group.EnqueueSingleEntry(CurrentTerm, []AddressedCommand{{7, []byte("x 100")}, {leavingMachine, []byte("x 100")}}, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

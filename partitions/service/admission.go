@@ -74,7 +74,7 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, term uint
 	if err := checkTerm(g, term); err != nil {
 		return admittedEntry{}, err
 	}
-	proposal, err := g.Enqueue(encoded, cost)
+	proposal, err := g.Enqueue(term, encoded, cost)
 	if err != nil {
 		return admittedEntry{}, err
 	}
@@ -82,7 +82,7 @@ func (a *logAdmission) propose(ctx context.Context, g raftGroupHandle, term uint
 }
 
 // anyTerm is the argument of checkTerm for a command that holds no row locks.
-const anyTerm = 0
+const anyTerm = replication.CurrentTerm
 
 // checkTerm fails unless this node leads in the term in which a command got its row locks. It must follow all waits of the
 // command. A new term discards the locks of commands, even if this node leads again.
@@ -142,7 +142,7 @@ func (a *logAdmission) enqueueSingleEntry(g raftGroupHandle, term uint64, comman
 	if err := checkTerm(g, term); err != nil {
 		return admittedEntry{}, err
 	}
-	proposal, err := g.EnqueueSingleEntry(addressed, cost)
+	proposal, err := g.EnqueueSingleEntry(term, addressed, cost)
 	if err != nil {
 		return admittedEntry{}, err
 	}

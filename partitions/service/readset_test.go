@@ -21,7 +21,7 @@ type queueGroup struct {
 	queued [][]byte
 }
 
-func (g *queueGroup) Enqueue(c []byte, _ time.Duration) (replication.Proposal, error) {
+func (g *queueGroup) Enqueue(_ uint64, c []byte, _ time.Duration) (replication.Proposal, error) {
 	g.queued = append(g.queued, c)
 	return replication.Proposal{}, nil
 }

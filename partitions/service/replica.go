@@ -26,8 +26,8 @@ import (
 // raftGroupHandle is the subset of replication.Machine that a replica uses.
 type raftGroupHandle interface {
 	ID() object.RaftGroupID
-	Enqueue(command []byte, cost time.Duration) (replication.Proposal, error)
-	EnqueueSingleEntry(commands []replication.AddressedCommand, cost time.Duration) (replication.Proposal, error)
+	Enqueue(term uint64, command []byte, cost time.Duration) (replication.Proposal, error)
+	EnqueueSingleEntry(term uint64, commands []replication.AddressedCommand, cost time.Duration) (replication.Proposal, error)
 	Read(ctx context.Context, fn func() error) error
 	ReadBetweenBatches(ctx context.Context, fn func() error) error
 	AdmitFollowerRead() bool
