@@ -441,10 +441,21 @@ func (g *RaftGroup) compactLoop() {
 // Compact syncs the state and truncates the log now.
 func (g *RaftGroup) Compact(ctx context.Context) error {
 	err := g.awaitFuture(ctx, g.raft.Snapshot())
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	if !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		return err
+	}
+	// Raft has applied nothing since it started from the snapshot that snapshotStore.advance keeps in memory.
+	record := g.snapshots.newest()
+	if record == nil {
 		return nil
 	}
-	return err
+	if err := g.host.cfg.State.Sync(ctx); err != nil {
+		return err
+	}
+	if err := g.snapshots.commitLocal(*record); err != nil {
+		return err
+	}
+	return g.logs.DeleteRange(0, record.Index)
 }
 
 // waitForApplyBacklog blocks while too many committed entries are unapplied.

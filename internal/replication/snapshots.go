@@ -144,6 +144,13 @@ func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, erro
 	return &meta, io.NopCloser(bytes.NewReader(t.encode())), nil
 }
 
+// newest returns the newest snapshot, or nil. The caller must not change it.
+func (s *snapshotStore) newest() *snapshotRecord {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
 // index returns the index of the newest snapshot, or 0 if there is none.
 func (s *snapshotStore) index() uint64 {
 	index, _ := s.indexes()
