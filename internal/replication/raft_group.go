@@ -56,6 +56,7 @@ type RaftGroup struct {
 	heartbeats    heartbeatTrigger
 	checksums     checksumJobs
 	histories     historyChecks
+	transfers leadershipTransfers
 	// committedAtStart is the newest entry that this replica had applied before the process restarted. It is known
 	// to be committed, although a crash may have lost its effects on the state.
 	committedAtStart entryID

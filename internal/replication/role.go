@@ -2,8 +2,6 @@ package replication
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -198,50 +196,6 @@ func (g *RaftGroup) Leader() object.NodeID { return g.raftLeader() }
 // IsLeader reports whether this replica is the leader and can serve reads. The result is only a hint. Propose and
 // Read check leadership authoritatively.
 func (g *RaftGroup) IsLeader() bool { return g.role.Load().Leading && g.raft.State() == raft.Leader }
-
-// TransferLeadership transfers leadership to the given node, or to the most up-to-date voter if to is empty. It
-// does nothing if this replica is not the leader. The leader lease stays valid until the target has all entries and
-// TimeoutNow is sent.
-func (g *RaftGroup) TransferLeadership(ctx context.Context, to object.NodeID) error {
-	if g.raft.State() != raft.Leader {
-		return nil
-	}
-	if to == "" {
-		return g.awaitFuture(ctx, g.raft.LeadershipTransfer())
-	}
-	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
-		if MemberID(s.ID).Node() == to && s.Suffrage == raft.Voter {
-			return g.awaitFuture(ctx, g.raft.LeadershipTransferToServer(s.ID, s.Address))
-		}
-	}
-	return fmt.Errorf("node %s has no voting replica of Raft group %d", to, g.id)
-}
-
-// TransferredBy returns the leader of the term before the given one, if it has asked this replica to take over.
-// Otherwise it returns "".
-func (g *RaftGroup) TransferredBy(term uint64) object.NodeID {
-	if last := g.transport.lastTransfer.Load(); last != nil && last.Term+1 == term {
-		return last.Leader
-	}
-	return ""
-}
-
-// drain transfers leadership to another voter, and retries until ctx ends.
-func (g *RaftGroup) drain(ctx context.Context) error {
-	for g.raft.State() == raft.Leader && len(g.voters()) > 1 {
-		err := g.TransferLeadership(ctx, "")
-		if err == nil {
-			continue
-		}
-		if ctx.Err() != nil || errors.Is(err, ErrStopped) {
-			return err
-		}
-		if !backoff.Sleep(ctx, 50*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return nil
-}
 
 // appliedWatch holds the applied index and lets goroutines wait for it to advance.
 type appliedWatch struct {

@@ -267,6 +267,9 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 	}
 	resp.RPCHeader = rpcHeader(MemberID(id))
 	resp.Term, resp.Success, err = decodeVoteAnswer(answer)
+	if err == nil && resp.Success {
+		t.lease.recordAck(MemberID(id), req.Term, time.Time{}, 0, req.LastLogIndex)
+	}
 	return err
 }
 
