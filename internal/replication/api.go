@@ -109,7 +109,7 @@ type Network interface {
 	DialStream(ctx context.Context, to object.NodeID, name string) (net.Conn, error)
 }
 
-// Clock is a monotonic clock. Leases depend on it.
+// Clock is a monotonic clock whose readings include the wall clock's, like those of time.Now. Leases depend on both.
 type Clock interface {
 	Now() time.Time
 }
@@ -151,8 +151,8 @@ type Timing struct {
 	Election time.Duration
 	// Commit is the interval at which an otherwise idle leader sends its commit index to followers. Default: 50 ms.
 	Commit time.Duration
-	// NoLease makes every read wait for a round of heartbeats. Set it if one node's monotonic clock can stop while
-	// the others keep running, as in a suspended virtual machine.
+	// NoLease makes every read wait for a round of heartbeats. Set it if both clocks of a node can stop while
+	// the other nodes keep running, as in some paused virtual machines.
 	NoLease bool
 }
 

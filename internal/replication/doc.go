@@ -48,8 +48,8 @@
 // point. Without a valid lease, Read waits until a quorum acknowledges messages that were sent after the call,
 // which does not depend on clocks.
 //
-// The lease assumes that the nodes' monotonic clocks run within 10% of each other's speed, even while a process is
-// suspended. See Timing.NoLease.
+// The lease assumes that the nodes' monotonic clocks run within 10% of each other's speed, and that the wall clock
+// keeps running while a machine is suspended. See Timing.NoLease.
 //
 // ReadOnFollower provides the same guarantee from a follower's own state, or returns ErrBehind. Concurrent reads
 // share one request for the leader's applied index. If these requests are frequent and there are no writes, one

@@ -55,11 +55,11 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 	if planted.Is(planted.StaleRead) {
 		return g.readAt(g.AppliedIndex(), fn)
 	}
-	if grant := g.readLease.Load(); grant != nil && clock.Now().Before(grant.until) {
+	if grant := g.readLease.Load(); grant != nil && isUnexpired(clock.Now(), grant.until) {
 		err := g.readAt(grant.index, fn)
 		// The clock is read again, because the lease vouches for the leader's state only until it expires, and fn may be
 		// slow.
-		if !errors.Is(err, ErrBehind) && clock.Now().Before(grant.until) {
+		if !errors.Is(err, ErrBehind) && isUnexpired(clock.Now(), grant.until) {
 			return err
 		}
 	}
