@@ -115,10 +115,10 @@ func (in *inspection) checkWALs(names []string, oldestLive uint64) error {
 		}
 	}
 	for _, number := range slices.Sorted(maps.Keys(live)) {
-		// Valid records after an invalid one count as damage only in a log store. A state store writes megabytes
-		// between two syncs, and a power failure may preserve any subset of those writes, which leaves gaps.
-		// Discarding the records after a gap is safe, because the Raft log still has their content.
-		end, err := in.checkFile(live[number], uint32(number), in.opts.ForLog, nil)
+		// A power failure may preserve any subset of the unsynced pages, which leaves gaps above the sync point. A log store
+		// that has lost its sync points cannot tell such a gap from the loss of an acknowledged entry. A state store need not,
+		// because the Raft log still has the content of the discarded records.
+		end, err := in.checkFile(live[number], uint32(number), in.opts.ForLog && in.recorded == nil, nil)
 		in.intact[live[number]] = end
 		if err != nil {
 			return err
@@ -128,7 +128,7 @@ func (in *inspection) checkWALs(names []string, oldestLive uint64) error {
 }
 
 // checkFile checks one record file and returns the length of its valid records. If gapIsDamage is true, an invalid
-// record that is followed by a valid one is damage even if it lies above the sync point.
+// record that is followed by a valid one is damage even if nothing shows that it was synced.
 func (in *inspection) checkFile(name string, fileNumber uint32, gapIsDamage bool, visit func([]byte)) (int64, error) {
 	path := in.files.PathJoin(in.dir, name)
 	f, err := in.files.Open(path)
@@ -144,7 +144,7 @@ func (in *inspection) checkFile(name string, fileNumber uint32, gapIsDamage bool
 	}
 	syncPoint, synced := in.recorded[name]
 	switch {
-	case scan.validAfter && gapIsDamage:
+	case scan.validAfter && gapIsDamage, scan.synced > scan.end:
 		return scan.end, &DamageError{path, scan.end, "an invalid record is followed by valid records"}
 	case scan.end < syncPoint:
 		return scan.end, &DamageError{path, scan.end, fmt.Sprintf("the valid records end here, but at least %d bytes were synced", syncPoint)}

@@ -9,9 +9,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/effort"
 )
 
@@ -145,6 +147,47 @@ func TestInvalidRecordBeforeValidOnes(t *testing.T) {
 		if kept := checkSalvage(t, path, damageOptions(disk, true)); len(kept) != i {
 			t.Errorf("salvage kept %d keys of the %d before the damage", len(kept), i)
 		}
+	}
+}
+
+// The disk has stored only the later pages of a write that was not synced yet.
+func TestGapInUnsyncedRecordsIsNotDamage(t *testing.T) {
+	bubble.Test(t, testGapInUnsyncedRecordsIsNotDamage)
+}
+
+func testGapInUnsyncedRecordsIsNotDamage(t *testing.T) {
+	disk := storagetest.NewDisk()
+	if err := openLog(t, disk).Close(); err != nil { // a store's first write-ahead log has no sync offsets
+		t.Fatal(err)
+	}
+	s := openLog(t, disk)
+	sp := space(t, s, 1)
+	put(t, sp, storage.Sync, numberedKey(0), numberedValue(0))
+	put(t, sp, storage.Sync, numberedKey(1), numberedValue(1))
+	synctest.Wait() // Pebble notes its sync offset after it has answered
+	syncPoints, err := disk.ReadFile("dir/SYNCPOINTS")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := 2; i < 40; i++ {
+		put(t, sp, storage.Durability(i == 39), numberedKey(i), numberedValue(i))
+	}
+	lose := func(key int) ([]int, error) {
+		crashed := disk.Copy()
+		write(t, crashed, "dir/SYNCPOINTS", syncPoints) // as of before the last sync
+		path, content, offset := findKey(t, crashed, ".log", key)
+		clear(content[offset : offset+100])
+		write(t, crashed, path, content)
+		return readNumbers(t, "dir", damageOptions(crashed, true))
+	}
+	if numbers, err := lose(2); err != nil || len(numbers) != 2 {
+		t.Errorf("after the loss of an unsynced page: keys %v, %v; want the two synced keys", numbers, err)
+	}
+	if _, err := lose(1); !errors.Is(err, storage.ErrCorrupt) { // only the later records show that it was synced
+		t.Errorf("after the loss of the last synced record: %v, want damage", err)
+	}
+	if err := s.Close(); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -28,6 +28,7 @@ type chunk struct {
 	headerBytes, payloadBytes int
 	first, last               bool   // the chunk begins, or ends, a record
 	fileNumber                uint32 // zero in a manifest
+	synced                    int64  // a lower bound on the length that was durable when the chunk was written
 }
 
 func (c chunk) bytes() int { return c.headerBytes + c.payloadBytes }
@@ -50,6 +51,9 @@ func parseChunkHeader(b []byte) (c chunk, ok bool) {
 	}
 	if encoding > 0 {
 		c.fileNumber = binary.LittleEndian.Uint32(b[7:])
+	}
+	if encoding > 1 {
+		c.synced = int64(binary.LittleEndian.Uint64(b[11:]))
 	}
 	return c, true
 }
@@ -79,6 +83,8 @@ type recordScan struct {
 	partial bool
 	// validAfter is true if another valid record begins somewhere after the invalid data at offset end.
 	validAfter bool
+	// synced is the highest sync offset in the valid chunks after offset end.
+	synced int64
 }
 
 // scanRecords reads a record file. fileNumber is the number of a write-ahead log, or zero for a manifest.
@@ -97,9 +103,10 @@ func scanRecords(r io.Reader, fileNumber uint32, visit func(start []byte)) (reco
 		for at := 0; at < n; {
 			c, valid := parseChunk(block[at:], fileNumber)
 			switch {
-			case stopped && valid && c.first:
-				scan.validAfter = true
-				return scan, nil
+			case stopped && valid:
+				scan.validAfter = scan.validAfter || c.first
+				scan.synced = max(scan.synced, c.synced)
+				at += c.bytes()
 			case stopped:
 				at++
 			case valid && c.first != inRecord:
