@@ -137,8 +137,9 @@ type Config struct {
 	Space  TransferSpace
 	Clock  Clock        // nil means the system clock
 	Logger *slog.Logger // nil disables logging
-	// CrashPoints is nil except in tests.
+	// CrashPoints and Pause are nil except in tests.
 	CrashPoints crashpoint.Hook
+	Pause       PauseHook
 }
 
 // Timing configures elections and leases. Zero values select the defaults. All nodes of a cluster should use the

@@ -109,6 +109,7 @@ func (a *applier) Apply(l *raft.Log) any { return a.ApplyBatch([]*raft.Log{l})[0
 // ApplyBatch applies log entries. Results are delivered only after the writes are committed to the space together
 // with the applied index. After a failure, no further entries are applied.
 func (a *applier) ApplyBatch(logs []*raft.Log) []any {
+	defer a.g.host.cfg.Pause.around("ApplyBatch")()
 	results := make([]any, len(logs))
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -400,6 +401,7 @@ func (a *applier) commitWith(write func() error) error {
 
 // Snapshot captures the applied index. Persist then makes the state at that index durable.
 func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
+	defer a.g.host.cfg.Pause.around("Snapshot")()
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.stopped != nil {
@@ -416,6 +418,7 @@ type fsmSnapshot struct {
 // Persist syncs the state store. It writes nothing to the sink: see
 // snapshotStore.
 func (s fsmSnapshot) Persist(sink raft.SnapshotSink) error {
+	defer s.g.host.cfg.Pause.around("Persist")()
 	own, ok := sink.(*snapshotSink)
 	if !ok {
 		return fmt.Errorf("unexpected snapshot sink type %T", sink)
@@ -430,6 +433,7 @@ func (s fsmSnapshot) Release() {}
 // Restore replaces the content of the space with the state of the replica named in the snapshot token. After a
 // failure the old content remains, and Raft retries.
 func (a *applier) Restore(r io.ReadCloser) error {
+	defer a.g.host.cfg.Pause.around("Restore")()
 	defer r.Close()
 	if a.stopped != nil {
 		return a.stopped

@@ -24,7 +24,7 @@ import (
 )
 
 // counters is a state machine that stores named counters. The command "name n" adds n to a counter and returns the
-// new value. The total of all counters is derived state that is kept only in memory.
+// new value, and "term -" returns the term of its entry. The total of all counters is derived state that is kept only in memory.
 type counters struct {
 	mu     sync.Mutex
 	opened int
@@ -66,6 +66,10 @@ func (c *counters) Apply(entry Entry, batch *storage.Batch) ([]any, error) {
 		}
 		if name == "panic" {
 			panic(number)
+		}
+		if name == "term" {
+			results = append(results, entry.Term)
+			continue
 		}
 		var n int64
 		if _, err := fmt.Sscan(number, &n); err != nil {

@@ -58,6 +58,7 @@ type logStore struct {
 	// on three goroutines.
 	writing sleeplock.Mutex
 	votes   voteRecord
+	pause   PauseHook
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in
 	// ascending order.
@@ -73,7 +74,7 @@ type logStore struct {
 	recentBytes          int64
 	ahead                readAheadCache
 	retentions           map[*logRetention]struct{}
-	covered              uint64 // index of the stored snapshot
+	covered              uint64          // index of the stored snapshot
 	discardThrough       uint64          // no entry up to this index is kept as a trailing entry
 	replaced             replacedEntries // see raftLog; empty once the log has entries again
 	closed               bool

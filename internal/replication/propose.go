@@ -317,6 +317,7 @@ func (g *RaftGroup) proposeBatch(batch []*proposal) {
 func (g *RaftGroup) submit(batch []*proposal, stamp hlc.Timestamp) {
 	f := &inFlightEntry{g: g, term: batch[0].term, data: encodeEntry(batch, stamp), batch: batch}
 	g.lastProposed.Store(f)
+	g.host.cfg.Pause.before("ApplyLog")
 	future := g.raft.ApplyLog(raft.Log{Data: f.data}, 0)
 	f.future.Store(&future)
 	if !g.watchdogArmed.Swap(true) {

@@ -56,7 +56,7 @@ type RaftGroup struct {
 	heartbeats    heartbeatTrigger
 	checksums     checksumJobs
 	histories     historyChecks
-	transfers leadershipTransfers
+	transfers     leadershipTransfers
 	// committedAtStart is the newest entry that this replica had applied before the process restarted. It is known
 	// to be committed, although a crash may have lost its effects on the state.
 	committedAtStart entryID
@@ -131,6 +131,7 @@ func (h *Host) newGroup(cfg RaftGroupConfig) (*RaftGroup, error) {
 	if g.logs, err = openLog(logSpace, g.limits, g.fail, g.requestCompaction); err != nil {
 		return nil, err
 	}
+	g.logs.pause = h.cfg.Pause
 	g.logs.applied = func() (index, term uint64, err error) { return readApplied(g.space) }
 	if g.snapshots, err = openSnapshots(cfg.ID, h.self, g.logs); err != nil {
 		return nil, err

@@ -69,6 +69,7 @@ type raftLog struct {
 
 // StoreLogs appends entries.
 func (s raftLog) StoreLogs(logs []*raft.Log) error {
+	defer s.pause.around("StoreLogs")()
 	if err := s.admit(logs); err != nil {
 		return err
 	}
@@ -77,6 +78,7 @@ func (s raftLog) StoreLogs(logs []*raft.Log) error {
 
 // GetLog reads an entry.
 func (s raftLog) GetLog(index uint64, l *raft.Log) error {
+	defer s.pause.around("GetLog")()
 	err := s.logStore.GetLog(index, l)
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return err

@@ -108,6 +108,7 @@ type snapshotSink struct {
 // Create begins a snapshot.
 func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64, configuration raft.Configuration,
 	configurationIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	defer s.log.pause.around("Create")()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.number++
@@ -119,6 +120,7 @@ func (s *snapshotStore) Create(version raft.SnapshotVersion, index, term uint64,
 
 // List returns the newest snapshot.
 func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
+	defer s.log.pause.around("List")()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current == nil {
@@ -130,6 +132,7 @@ func (s *snapshotStore) List() ([]*raft.SnapshotMeta, error) {
 
 // Open returns a snapshot's token.
 func (s *snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	defer s.log.pause.around("Open")()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if sink := s.pending[id]; sink != nil {
@@ -183,6 +186,7 @@ func (s *snapshotSink) Cancel() error { return nil }
 
 // Close persists a local snapshot. A received snapshot stays pending until commitReceived.
 func (s *snapshotSink) Close() error {
+	defer s.store.log.pause.around("Close")()
 	if s.local {
 		return s.store.commitLocal(snapshotRecord{s.meta, s.state})
 	}

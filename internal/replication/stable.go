@@ -29,6 +29,7 @@ type voteRecord struct {
 // crash between two writes would leave a vote for the previous candidate in the new term, which Raft would repeat without
 // comparing the logs.
 func (s *logStore) Set(key, value []byte) error {
+	defer s.pause.around("Set")()
 	if err := s.set(key, value); err != nil {
 		return s.failReplica(fmt.Sprintf("could not store %s", key), err)
 	}

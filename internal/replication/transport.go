@@ -115,6 +115,7 @@ func (t *raftTransport) callInRound(round *fanout.Member, to raft.ServerID, meth
 // the leader and the recipient is a member. If it returned the error, Raft would back off for up to ten seconds, and a
 // recovered node would lag for that long.
 func (t *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	defer t.log.pause.around("AppendEntries")()
 	var delay backoff.Exponential
 	for {
 		err := t.sendAppend(id, req, resp)
@@ -218,6 +219,7 @@ func (t *raftTransport) paceEntries(to MemberID, req *raft.AppendEntriesRequest)
 
 // RequestVote requests a vote, unless campaigning would break a vote promise.
 func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	defer t.log.pause.around("RequestVote")()
 	ok, transfer := t.promises.tryCampaign(t.self, req.Term)
 	if !ok {
 		return errors.New("this replica has promised its leader not to campaign")
@@ -237,6 +239,7 @@ func (t *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req 
 
 // RequestPreVote asks whether a member would grant its vote.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	defer t.log.pause.around("RequestPreVote")()
 	b := encodeVote(t.group, req.Term, req.LastLogIndex, req.LastLogTerm, false)
 	answer, err := t.call(id, methodPreVote, 2*t.timing.Election, b)
 	if err != nil {
@@ -249,6 +252,7 @@ func (t *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 
 // InstallSnapshot sends a snapshot token. The follower then fetches the state itself.
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	defer t.log.pause.around("InstallSnapshot")()
 	if err := t.checkHistory(MemberID(id), req.Term); err != nil {
 		return err
 	}
@@ -275,6 +279,7 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, 
 
 // TimeoutNow asks a follower to take over leadership. It gives up the leader lease first.
 func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	defer t.log.pause.around("TimeoutNow")()
 	r := t.raft.Load()
 	if r == nil {
 		return ErrStopped
@@ -296,6 +301,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 
 // handle passes a message to Raft and waits for the response.
 func (t *raftTransport) handle(ctx context.Context, command any, data io.Reader) (any, error) {
+	t.log.pause.before("message")
 	answers := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: command, Reader: data, RespChan: answers}
 	select {

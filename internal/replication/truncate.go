@@ -21,6 +21,7 @@ func (g *RaftGroup) DiscardLog(ctx context.Context, through uint64) error {
 //
 // Only the snapshot tells the two apart. A compaction's range may have become the whole log since Raft chose it.
 func (s *logStore) DeleteRange(from, to uint64) error {
+	defer s.pause.around("DeleteRange")()
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	s.mu.Lock()
@@ -72,6 +73,7 @@ func (s *logStore) deleteSuffix(from uint64) error {
 }
 
 func (s *logStore) deleteKeys(start, end []byte) error {
+	s.pause.before("DeleteKeys")
 	b := s.space.NewWriteBatch()
 	defer b.Close()
 	b.DeleteRange(start, end)
