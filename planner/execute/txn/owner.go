@@ -9,7 +9,15 @@ import (
 // for concurrent use.
 type Owner struct {
 	mu   sync.Mutex
-	open []*Transaction
+	open []owned
+}
+
+// owned is the part of a Transaction that its Owner needs.
+type owned interface{ rollBackLeaked() }
+
+func (t *Transaction) rollBackLeaked() {
+	t.mgr.leaked.Add(1)
+	t.Rollback()
 }
 
 // register counts a new transaction and adds it to its owner.
@@ -28,7 +36,7 @@ func (t *Transaction) unregister() {
 	if o := t.opts.Owner; o != nil {
 		o.mu.Lock()
 		defer o.mu.Unlock()
-		o.open = slices.DeleteFunc(o.open, func(other *Transaction) bool { return other == t })
+		o.open = slices.DeleteFunc(o.open, func(other owned) bool { return other == t })
 	}
 }
 
@@ -40,8 +48,7 @@ func (o *Owner) Close() (leaked int) {
 	o.open = nil
 	o.mu.Unlock()
 	for _, t := range left {
-		t.mgr.leaked.Add(1)
-		t.Rollback()
+		t.rollBackLeaked()
 	}
 	return len(left)
 }
