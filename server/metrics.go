@@ -42,6 +42,7 @@ func (n *Node) readProcessMetrics(s *metrics.Snapshot) {
 // readReplicaMetrics reads the metrics of the stores and the Raft groups.
 func (n *Node) readReplicaMetrics(s *metrics.Snapshot) {
 	s.Stores = map[string]storage.Stats{"state": n.stores.state.Stats(), "log": n.stores.log.Stats()}
+	s.Relayed = n.peers.Transport.Relayed()
 	problems := make(map[object.RaftGroupID]int)
 	for _, p := range n.replicas.comparer.Problems() {
 		problems[p.Group]++

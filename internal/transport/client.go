@@ -34,6 +34,7 @@ type peerClient struct {
 	stalled   atomic.Bool                   // see Transport.IsStalled
 	roundTrip roundTripMeter
 	silence   silenceDetector
+	relay     relayState
 
 	resultChannels sync.Pool // empty values of type chan callResult
 }

@@ -16,6 +16,9 @@
 // If a peer responds to nothing for about three seconds, its calls in flight fail with ErrInterrupted. New calls fail at once
 // with ErrUnreachable until it responds again. Streams need their own deadlines.
 //
+// If a peer cannot be dialed, but another member can reach it, that member relays all calls and streams to it. The transport
+// returns to the direct link as soon as that works.
+//
 // Transport.SetPeers changes the member list at run time. A node that is not in the list of the node that it calls
 // can only use Transport.Visit.
 //

@@ -66,13 +66,18 @@ func (p *peerClient) awaitResponse() {
 	p.silence.silent.Store(true)
 	defer p.silence.silent.Store(false)
 	for p.isCurrent() {
-		p.silence.conn.fail(errSilent)
-		for i := range p.conn {
-			p.conn[i].fail(errSilent)
-		}
+		p.closeCalls(errSilent)
 		if !backoff.Sleep(p.t.ctx, redialAfterFailure) || p.probe() {
 			return
 		}
+	}
+}
+
+// closeCalls closes the connections for calls. The next call dials again.
+func (p *peerClient) closeCalls(cause error) {
+	p.silence.conn.fail(cause)
+	for i := range p.conn {
+		p.conn[i].fail(cause)
 	}
 }
 

@@ -86,6 +86,7 @@ func Listen(listener net.Listener, cfg Config) (*Transport, error) {
 		streams: make(map[string]StreamHandler),
 		open:    make(map[net.Conn]object.NodeID),
 	}
+	t.streams[streamRelay] = t.serveRelay
 	t.SetPeers(cfg.Peers)
 	t.RequireVersion(cfg.MinVersion)
 	t.running.Go(t.accept)
@@ -218,12 +219,30 @@ func (c *trackedConn) Close() error {
 // dial opens a connection to a peer and registers it. The caller must unregister it with untrack.
 func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) (net.Conn, error) {
 	t.mu.RLock()
+	p := t.peers[to]
+	t.mu.RUnlock()
+	if p == nil {
+		return t.dialOn(ctx, t.dialDirectly, to, purpose)
+	}
+	return p.dialRouted(ctx, purpose)
+}
+
+// opener opens a connection to an address on one route, without any handshake with that address.
+type opener func(ctx context.Context, address string) (net.Conn, error)
+
+func (t *Transport) dialDirectly(ctx context.Context, address string) (net.Conn, error) {
+	return t.cfg.Dial(ctx, "tcp", address)
+}
+
+// dialOn is like dial, on the given route.
+func (t *Transport) dialOn(ctx context.Context, open opener, to object.NodeID, purpose string) (net.Conn, error) {
+	t.mu.RLock()
 	address, epoch := t.addresses[to], t.epoch
 	t.mu.RUnlock()
 	if address == "" {
 		return nil, fmt.Errorf("node %q is not in the member list", to)
 	}
-	conn, err := t.connect(ctx, to, address, joinEpoch(purpose, epoch))
+	conn, err := t.connect(ctx, open, to, address, joinEpoch(purpose, epoch))
 	if err != nil {
 		return nil, err
 	}
@@ -238,7 +257,7 @@ func (t *Transport) dial(ctx context.Context, to object.NodeID, purpose string) 
 }
 
 // connect opens a connection and performs the handshakes. If to is empty, any node of the cluster may answer.
-func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purpose string) (net.Conn, error) {
+func (t *Transport) connect(ctx context.Context, open opener, to object.NodeID, address, purpose string) (net.Conn, error) {
 	t.mu.RLock()
 	closed, stalled := t.closed, t.stalled
 	t.mu.RUnlock()
@@ -250,7 +269,7 @@ func (t *Transport) connect(ctx context.Context, to object.NodeID, address, purp
 	}
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	raw, err := t.cfg.Dial(dialCtx, "tcp", address)
+	raw, err := open(dialCtx, address)
 	if err != nil {
 		return nil, err
 	}

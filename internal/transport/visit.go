@@ -28,7 +28,7 @@ const (
 // visit that node in turn. The errors are those of Call. If either side rejects the other, the error matches both
 // ErrUnreachable and *RejectedError.
 func (t *Transport) Visit(ctx context.Context, to object.NodeID, address string, method uint16, req []byte) ([]byte, error) {
-	conn, err := t.connect(ctx, to, address, purposeVisit)
+	conn, err := t.connect(ctx, t.dialDirectly, to, address, purposeVisit)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", address, ErrUnreachable, err)
 	}

@@ -156,6 +156,12 @@ var sections = []struct {
 			})},
 	}},
 	{"Cluster", []family{
+		{"ssmr_relayed_peers", gauge, "", "Peers that this node reaches only through another node, because the direct link is broken.",
+			func(s *Snapshot, out series) {
+				if s.Stores != nil {
+					out.add(float64(len(s.Relayed)))
+				}
+			}},
 		{"ssmr_node_active", gauge, "", "1 if this node's state is active, and 0 if it is draining or being decommissioned.",
 			clusterValue(func(c *Cluster) int { return int(oneIf(c.Active)) })},
 		{"ssmr_cluster_nodes", gauge, "state", "Members of the cluster, by their state in ssmr.nodes. Every node reports this and the following metrics for the whole cluster.",

@@ -18,6 +18,7 @@ type Snapshot struct {
 	Disk       *Disk
 	Stores     map[string]storage.Stats // by the store's name
 	RaftGroups []RaftGroup
+	Relayed    []object.NodeID // the peers that are reached only through another node
 	Serving    *Serving
 	Cluster    *Cluster
 	Clock      *Clock

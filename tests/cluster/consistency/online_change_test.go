@@ -117,6 +117,7 @@ func testConcurrentBuildFencesUnreachableWriter(t *testing.T) {
 	harness.MustExec(t, builder, "CREATE TABLE item (id int PRIMARY KEY, code int); INSERT INTO item VALUES (1, 1)")
 	harness.MustExec(t, writer, "BEGIN; INSERT INTO item VALUES (2, 1)")
 	c.Network.Cut(followers[0].Name, followers[1].Name)
+	c.Network.Block(c.Leader(1).Name, followers[1].Name) // it would relay
 	harness.MustExec(t, builder, "CREATE UNIQUE INDEX CONCURRENTLY ON item (code)")
 	if _, err := writer.Exec(t.Context(), "COMMIT"); err == nil {
 		t.Error("a duplicate key was committed")
