@@ -55,8 +55,9 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 	}
 	width, inlined := rows.Width(), routines[0] != nil && routines[0].inlined != nil
 	if inlined {
-		width = len(routines[0].inlined.Output) + 1 // the extra column is for isNullExtended
+		width = len(routines[0].inlined.Output)
 	}
+	width++ // for isNullExtended
 	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(width), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
@@ -275,6 +276,18 @@ func rowsFromStage(rows *plan.RowsFrom) plan.Stage {
 		return one
 	}
 	return &plan.Values{Rows: [][]expr.Expr{rows.Series[0].Args}, Columns: 1}
+}
+
+// withOrdinality returns the stage of set-returning functions with a last column that counts their rows. It returns nil for any
+// other stage.
+func withOrdinality(s plan.Stage) *plan.RowsFrom {
+	switch s := s.(type) {
+	case *plan.Series:
+		return &plan.RowsFrom{Series: []*plan.Series{s}, Ordinality: true}
+	case *plan.RowsFrom:
+		return &plan.RowsFrom{Series: s.Series, Ordinality: true}
+	}
+	return nil
 }
 
 // functionSeries binds a function in FROM. It usually returns one plan.Series per output column. If the function

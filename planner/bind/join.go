@@ -59,6 +59,9 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	if err != nil {
 		return nil, err
 	}
+	for i, r := range f.scope.relations[first:] {
+		r.nullable = r.nullable || e.Kind == ast.FullJoin || e.Kind == ast.LeftJoin && first+i >= middle || e.Kind == ast.RightJoin && first+i < middle
+	}
 	if u.merged != nil {
 		if err := b.checkDuplicateAliases(f.scope.relations[first:], []*scopeRelation{u.merged}); err != nil {
 			return nil, err

@@ -41,6 +41,7 @@ type scopeRelation struct {
 	scalar       bool             // a single-column function result; the relation name denotes that column
 	rows         logical.Relation // the row source; nil for a join
 	table        *catalog.Table   // set for a table or view
+	nullable     bool             // an outer join may find no row of it
 	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
 	wholeRow     *scopeColumn     // for OLD and NEW in a trigger's condition; see triggerRow
 	resultType   datum.Type       // the composite type of a function's rows, if it has one
@@ -407,6 +408,18 @@ func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n as
 			q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
 		}
 		return expr.NewIsNull(r.matchMarker, false)
+	case *logical.ComputedRows:
+		if !r.nullable {
+			return expr.NewBool(false), nil
+		}
+		if counted := withOrdinality(rows.Stage); counted != nil {
+			rows.Stage = counted
+			return expr.NewIsNull(expr.NewColumn(rows.Base+len(counted.Series), datum.Int8, "ordinality"), false)
+		}
+	case *logical.CTEReference:
+		if !r.nullable {
+			return expr.NewBool(false), nil
+		}
 	}
 	all := make([]expr.Expr, len(fields))
 	for i, x := range fields {

@@ -15,3 +15,9 @@ SELECT wv_touch();
 ALTER VIEW wv_inner RENAME id TO key;
 SELECT * FROM wv_outer;
 DROP TABLE wv CASCADE;
+-- A row whose columns are all NULL is not a missing row.
+SELECT n, to_json(r) FROM generate_series(1, 2) n, json_to_recordset('[{}]') r (a int, b int) ORDER BY n;
+SELECT n, to_json(r) FROM generate_series(1, 2) n LEFT JOIN json_to_recordset('[{}]') r (a int, b int) ON n = 1 ORDER BY n;
+SELECT n, to_json(r) FROM unnest('{NULL}'::int[], '{NULL}'::int[]) r (a, b) RIGHT JOIN generate_series(1, 2) n ON n = 1 ORDER BY n;
+SELECT n, to_json(r) FROM generate_series(1, 2) n FULL JOIN unnest('{2,3}'::int[]) WITH ORDINALITY r (a, i) ON n = a ORDER BY n;
+WITH c AS MATERIALIZED (SELECT NULL::int AS a, NULL::int AS b) SELECT n, to_json(c) FROM generate_series(1, 2) n, c ORDER BY n;
