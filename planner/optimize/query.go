@@ -39,6 +39,9 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 		if err != nil {
 			return nil, err
 		}
+		if skipsEffects(q.Limit, columns) {
+			return p.planBelowOffset(early, columns)
+		}
 		if q.Limit != nil && slices.ContainsFunc(columns, p.hasDecorrelatableSubquery) {
 			return p.planAboveLimit(early, columns)
 		}

@@ -24,7 +24,7 @@ import (
 // that their side effects happen in that order. So are the later columns that may see those effects.
 func (p *Planner) postponeProjections(q *logical.Select) (*logical.Select, []expr.Expr, error) {
 	limited := q.Limit != nil && q.Limit.Count != nil
-	if !limited && (len(q.Order) == 0 || q.Limit != nil) || q.Grouped || q.Distinct || len(q.On) > 0 {
+	if !limited && len(q.Order) == 0 || q.Grouped || q.Distinct || len(q.On) > 0 {
 		return nil, nil, nil
 	}
 	late := make([]bool, len(q.Output))
@@ -79,6 +79,32 @@ func (p *Planner) postponeProjections(q *logical.Select) (*logical.Select, []exp
 		}
 	}
 	return &early, all, nil
+}
+
+// skipsEffects reports whether the OFFSET of a limit, which may be nil, would skip rows whose columns have effects.
+func skipsEffects(l *plan.Limit, columns []expr.Expr) bool {
+	return l != nil && l.Offset != nil && !l.WithTies && slices.ContainsFunc(columns, func(x expr.Expr) bool {
+		return expr.HasVolatileSessionCall(x) && expr.VolatilityOf(x) == expr.Volatile
+	})
+}
+
+// planBelowOffset plans the results of postponeProjections so that the columns are also computed for the rows that OFFSET skips,
+// as in PostgreSQL.
+func (p *Planner) planBelowOffset(early *logical.Select, columns []expr.Expr) (plan.Stage, error) {
+	limit := early.Limit
+	early.Limit = nil
+	if limit.Count != nil {
+		count, err := p.rowsToRead(limit)
+		if err != nil {
+			return nil, err
+		}
+		if count != nil {
+			early.Limit = &plan.Limit{Count: count}
+		}
+	}
+	stage, err := p.Query(early)
+	limit.Input = &plan.Project{Input: stage, Exprs: columns}
+	return limit, err
 }
 
 // filteredOnCoordinator reports whether a relation has conditions that the partitions cannot evaluate.
