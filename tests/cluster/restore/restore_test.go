@@ -219,8 +219,8 @@ func TestRestoreResetsAttributesOfRoles(t *testing.T) {
 		conn := harness.Connect(t, n, func(c *pgx.ConnConfig) { c.User = "operator" })
 		query(t, conn, "RESTORE FROM '%s'", url)
 		const attributes = "SELECT rolsuper, rolbypassrls, rolcreatedb, rolcanlogin FROM pg_roles WHERE rolname = "
-		expect(t, conn, attributes+"'app'", "[false false true true]")
-		expect(t, conn, attributes+"'operator'", "[true false false true]")
+		expect(t, conn, attributes+"'app'", "[f f t t]")
+		expect(t, conn, attributes+"'operator'", "[t f f t]")
 	})
 }
 
