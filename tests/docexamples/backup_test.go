@@ -54,17 +54,18 @@ func TestUndoMistake(t *testing.T) {
 		psql -Xqc "CREATE DATABASE shop"
 		await "restorable_from IS NOT NULL"
 		psql -Xq shop -c "CREATE TABLE item (id serial PRIMARY KEY); INSERT INTO item SELECT FROM generate_series(1, 1000);
-			CREATE TABLE audit (id int);
+			CREATE TABLE audit (id int); CREATE TABLE log (n int); INSERT INTO log VALUES (1), (2), (2), (4);
 			CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit VALUES (NEW.id); RETURN NEW; END';
 			CREATE TRIGGER note AFTER INSERT ON item FOR EACH ROW EXECUTE FUNCTION note()"
 		BEFORE=$(psql -XAtc "SELECT clock_timestamp()")
-		psql -Xq shop -c "DELETE FROM item WHERE id > 10; ALTER SEQUENCE item_id_seq RESTART 2000; INSERT INTO item DEFAULT VALUES"
+		psql -Xq shop -c "DELETE FROM log WHERE n < 4; DELETE FROM item WHERE id > 10; ALTER SEQUENCE item_id_seq RESTART 2000; INSERT INTO item DEFAULT VALUES"
 		await "restorable_until > '$BEFORE'"
 		`+script+`
-		psql -XAt shop -c "SELECT concat_ws(' ', 'sum', sum(id), (SELECT count(*) FROM audit), nextval('item_id_seq') > 2000) FROM item"`)
+		psql -XAt shop -c "SELECT concat_ws(' ', 'sum', sum(id), (SELECT count(*) FROM audit), nextval('item_id_seq') > 2000,
+			(SELECT sum(n) FROM log)) FROM item"`)
 	cmd.Env = append(harness.Environ(), "SERVER="+harness.Binary(t), "PGHOST="+conn.Config().Host, fmt.Sprint("PGPORT=", conn.Config().Port), "PGUSER=postgres")
 	cmd.Dir = t.TempDir() // the commands write a file
-	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "sum 502500 1 t") {
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "sum 502500 1 t 9") {
 		t.Fatalf("want the deleted rows, one run of the trigger and an unchanged sequence: %v\n%s", err, out)
 	}
 }
