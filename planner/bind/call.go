@@ -339,7 +339,7 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 // domain if x has it already.
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
 	result := checked.OfColumn(domain)
-	domain = b.columns.domains.ofConverted(x).Remaining(domain)
+	domain = b.checkedDomain(x).Remaining(domain)
 	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ type knownDomains struct {
 // noteDomain records the domain of x. No expression over x inherits it.
 func (b *columnBinder) noteDomain(x expr.Expr, d checked.Domain) {
 	if b.domains.byExpr == nil {
-		if d.IsZero() || b.names.describing { // a query that is bound for display keeps its casts
+		if d.IsZero() {
 			return
 		}
 		b.domains.byExpr = make(map[expr.Expr]checked.Domain)
@@ -59,9 +59,18 @@ func (k *knownDomains) ofConverted(x expr.Expr) checked.Domain {
 	return d
 }
 
+// checkedDomain returns the domain whose checks x need not pass again. A query that is bound for display keeps its casts, although
+// its domains select the same overloads.
+func (b *ExprBinder) checkedDomain(x expr.Expr) checked.Domain {
+	if b.names.describing {
+		return checked.Domain{}
+	}
+	return b.columns.domains.ofConverted(x)
+}
+
 // IsChecked reports whether x, which has been converted to the base type of d, has that domain already. d may be nil.
 func (b *ExprBinder) IsChecked(x expr.Expr, d *catalog.ColumnDomain) bool {
-	return d != nil && b.columns.domains.ofConverted(x).Equal(checked.OfColumn(d))
+	return d != nil && b.checkedDomain(x).Equal(checked.OfColumn(d))
 }
 
 // RowScopeWithDomains is like RowScope, for an expression that computes a column from the values of the others. It

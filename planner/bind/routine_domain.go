@@ -11,7 +11,7 @@ import (
 // passesDomains reports whether a call of d may have expr.RoutineCall.Domains. A SECURITY DEFINER routine gets none, because it
 // would run the functions of the caller's domains as its owner.
 func (b *ExprBinder) passesDomains(d *catalog.Definition) bool {
-	mayBeStored := b.inliner == nil || b.names.describing
+	mayBeStored := b.inliner == nil
 	return !mayBeStored && !d.Routine.SecurityDefiner && !b.mayMatchIndex(d) && b.config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
 }
 
