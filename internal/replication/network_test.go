@@ -16,6 +16,9 @@ import (
 // testLatency is the one-way delay of a call. Without it, a loop of calls would stop virtual time.
 const testLatency = 100 * time.Microsecond
 
+// testSilence is how long a call waits for a response that was lost.
+const testSilence = 3 * time.Second
+
 // testNetwork delivers calls in memory. It can simulate network partitions and suspended nodes. Unlike connections, it
 // can also lose or reorder single calls.
 type testNetwork struct {
@@ -159,7 +162,9 @@ func (n *testNode) Call(ctx context.Context, to object.NodeID, method uint16, re
 		time.Sleep(testLatency)
 		n.net.thawed(n.id)
 		if _, cut := n.net.reach(n.id, to, method); cut != nil {
-			return // the response is lost
+			// The response is lost. The real transport then closes the silent connection, which is all that ends an InstallSnapshot.
+			time.Sleep(testSilence)
+			b, err = nil, transport.ErrInterrupted
 		}
 		done <- answer{b, err}
 	}()
