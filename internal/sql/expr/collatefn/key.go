@@ -5,13 +5,13 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"unicode/utf8"
 
 	"golang.org/x/text/collate"
 	"golang.org/x/text/language"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // The OIDs of the internal functions.
@@ -48,9 +48,13 @@ func Functions() []sqlfn.Def {
 }
 
 const (
-	// maxCollatedBytes is the length of the prefix of a string that is collated. The rest is compared by its bytes.
-	// The limit bounds the work of one call of the library, which cannot be cancelled.
-	maxCollatedBytes = 8 << 10
+	// maxCollatedBytes is the length of the longest string that can be collated, which is that of the largest row. The limit
+	// bounds the work of one call of the library, which cannot be cancelled.
+	maxCollatedBytes = 8 << 20
+	// shortBytes is the length up to which a string needs no reservation of memory, and its collator is reused.
+	shortBytes = 8 << 10
+	// costPerByte is the work, and also the temporary memory, that the weights of one byte need.
+	costPerByte = 64
 	// maxLocales limits the number of locales whose collators are kept.
 	maxLocales = 256
 	// keyEnd separates the hexadecimal key from the string. It sorts before every digit.
@@ -115,21 +119,28 @@ func (c *collators) key(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, err
 // withWeights calls use with the collation weights of the string v. They are valid only during the call.
 func (c *collators) withWeights(env *sqlfn.Env, v, locale datum.Datum, use func(weights []byte)) error {
 	s := v.Text()
-	n := min(len(s), maxCollatedBytes)
-	for n < len(s) && n > 0 && !utf8.RuneStart(s[n]) {
-		n--
+	if len(s) > maxCollatedBytes {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "string of %d bytes is too long to be collated", len(s)).
+			WithDetail("The maximum is %d bytes.", maxCollatedBytes).WithHint(`Use COLLATE "C".`)
 	}
-	collated := s[:n]
-	if v.Kind() == datum.KindCIText {
-		collated = strings.ToLower(collated)
+	cost := costPerByte * int64(len(s))
+	if len(s) > shortBytes {
+		if err := env.ReserveValue(cost); err != nil {
+			return err
+		}
 	}
-	if err := env.Spend(sqlfn.CallWork + 64*int64(n)); err != nil {
+	if err := env.Spend(sqlfn.CallWork + cost); err != nil {
 		return err
+	}
+	if v.Kind() == datum.KindCIText {
+		s = strings.ToLower(s)
 	}
 	pool := c.pool(locale.Text())
 	one := pool.Get().(weigher)
-	use(one.weights(collated))
-	pool.Put(one)
+	use(one.weights(s))
+	if len(v.Text()) <= shortBytes { // a collator keeps its buffers
+		pool.Put(one)
+	}
 	return nil
 }
 

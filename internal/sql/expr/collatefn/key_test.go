@@ -15,10 +15,10 @@ import (
 // TestOrder pins the order of some locales. If a new version of the library changes it, stored rows may no longer
 // satisfy a CHECK constraint or the predicate of an index.
 func TestOrder(t *testing.T) {
-	long := strings.Repeat("é", maxCollatedBytes)
+	long := strings.Repeat("é", shortBytes)
 	known := &collators{pools: make(map[string]*sync.Pool)}
 	for locale, want := range map[string][]string{
-		"en_US.UTF-8":        {"", " ", "_a", "-a", "10", "9", "a", "A", "a b", "ab", "Äpfel", "apple", "Apple", long + "B", long + "a", "Émile", "fig", "Zoo"},
+		"en_US.UTF-8":        {"", " ", "_a", "-a", "10", "9", "a", "A", "a b", "ab", "Äpfel", "apple", "Apple", long + "a", long + "B", "Émile", "fig", "Zoo"},
 		"en-US" + libcSuffix: {"", " ", "-", "_", "$", "10", "1-a", "1a", "9", "-a", "_a", "a", "a-", "A", "Dean", "de la Cruz", "Delgado", "Émile", "usera", "user_b"},
 		"sv":                 {"apple", "Zoo", "Åke", "Äpfel", "öl"},
 		"de-u-co-phonebk":    {"Mudra", "Müller", "Muffler"},
@@ -46,6 +46,27 @@ func TestOrder(t *testing.T) {
 				t.Errorf("%s: %.20q does not sort before %.20q", locale, want[i-1], want[i])
 			}
 		}
+	}
+}
+
+// TestIndexKeysOfLongStrings checks that a truncated index key is a prefix of the whole string's.
+func TestIndexKeysOfLongStrings(t *testing.T) {
+	known := &collators{pools: make(map[string]*sync.Pool)}
+	for _, name := range []string{"en-US", "en-US" + libcSuffix, "de-u-ks-level1"} {
+		for _, start := range []string{"é", "-", "\x01", "中"} {
+			v, locale := datum.NewText("a"+strings.Repeat(start, shortBytes)+strings.Repeat("z", 600)), datum.NewText(name)
+			var want string
+			if err := known.withWeights(&sqlfn.Env{}, v, locale, func(w []byte) { want = string(w[:MaxIndexKeyBytes]) }); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := known.indexKey(&sqlfn.Env{}, v, locale, datum.NewText(Version())); err != nil || got.ByteString() != want {
+				t.Errorf("%s: a string of %q has another index key than its weights; error %v", name, start, err)
+			}
+		}
+	}
+	_, err := known.key(&sqlfn.Env{}, datum.NewText(strings.Repeat("a", maxCollatedBytes+1)), datum.NewText("en-US"))
+	if !pgerror.HasCode(err, pgerror.ProgramLimitExceeded) {
+		t.Errorf("a string above the limit: got %v, want 54000", err)
 	}
 }
 

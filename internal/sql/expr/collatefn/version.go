@@ -1,8 +1,10 @@
 package collatefn
 
 import (
+	"bytes"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/text/collate"
 	"golang.org/x/text/unicode/norm"
@@ -38,8 +40,12 @@ func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (dat
 	if !Computes(wanted.Text()) {
 		return datum.NewBytes([]byte{}), nil
 	}
+	collated, err := c.decisivePrefix(env, v, locale)
+	if err != nil {
+		return datum.Datum{}, err
+	}
 	var key []byte
-	err := c.withWeights(env, v, locale, func(weights []byte) {
+	err = c.withWeights(env, collated, locale, func(weights []byte) {
 		weights = append(weights, 0, 0)
 		if wanted.Text() != version {
 			weights = appendPacked(make([]byte, 0, 256), weights)
@@ -49,6 +55,26 @@ func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (dat
 		copy(key[end:], v.Text())
 	})
 	return datum.NewBytes(key), err
+}
+
+// decisivePrefix returns a prefix of the string v that has the same truncated index key. That is all of v, unless the primary
+// weights of its beginning fill the key.
+func (c *collators) decisivePrefix(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, error) {
+	s, n := v.Text(), shortBytes
+	if len(s) <= n {
+		return v, nil
+	}
+	for n > 0 && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	prefix := withText(v, s[:n])
+	err := c.withWeights(env, prefix, locale, func(weights []byte) {
+		primary, _, _ := bytes.Cut(weights, []byte{0, 0})
+		if len(appendPacked(nil, primary)) >= 2*MaxIndexKeyBytes && len(primary) >= 2*MaxIndexKeyBytes {
+			v = prefix
+		}
+	})
+	return v, err
 }
 
 // localeOfVersion implements collation_locale.
