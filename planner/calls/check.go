@@ -30,6 +30,9 @@ func (cs *Stack) CheckRoutine(ctx context.Context, snap *catalog.Snapshot, d *ca
 	}
 	switch p := p.(type) {
 	case *plpgsql.Program:
+		if err := p.CheckShadowing(&routineHost{stack: cs}); err != nil {
+			return err
+		}
 		return p.Check(ctx, func(ctx context.Context, name string) (routine.Type, error) { return cs.resolveType(ctx, snap, name) })
 	case *sqlroutine.Program:
 		fields := func(t datum.Type) *datum.RowType { return sessionenv.FieldsIn(snap, t) }

@@ -108,6 +108,12 @@ func (h *routineHost) Notice(severity string, notice pgerror.Error) {
 	h.stack.Conn.SendNotice(severity, notice)
 }
 
+// Setting implements routine.Host.
+func (h *routineHost) Setting(name string) string {
+	value, _ := h.stack.Settings.Value(name)
+	return value
+}
+
 // Reserve implements routine.Host.
 func (h *routineHost) Reserve(ctx context.Context, bytes int64) error { return h.held.Add(ctx, bytes) }
 

@@ -137,6 +137,9 @@ func (f *frame) isRowTarget(targets []target) bool {
 // assignRow assigns a row to a row variable, or its columns to a list of targets. A nil row stands for NULLs. Surplus
 // columns are ignored, and surplus targets are set to NULL.
 func (f *frame) assignRow(targets []target, r *routine.Result, row []datum.Datum) error {
+	if err := f.checkColumnCount(targets, r); err != nil {
+		return err
+	}
 	if f.isRowTarget(targets) {
 		v, err := rowValue(r, row)
 		if err != nil {
@@ -148,6 +151,20 @@ func (f *frame) assignRow(targets []target, r *routine.Result, row []datum.Datum
 		if err := f.assign(t, column(r, row, i)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// checkColumnCount applies checkTargetCount to the assignment of a result's row.
+func (f *frame) checkColumnCount(targets []target, r *routine.Result) error {
+	if r.Columns == nil {
+		return nil
+	}
+	if !f.isRowTarget(targets) {
+		return checkTargetCount(f.host, len(targets), len(r.Columns.Types))
+	}
+	if fields := f.vars.slots[targets[0].slot].declared.Fields; fields != nil {
+		return checkTargetCount(f.host, len(fields.Types), len(r.Columns.Types))
 	}
 	return nil
 }

@@ -100,7 +100,11 @@ func (p *parser) newName() string {
 	if !p.tok().IsLabel() {
 		p.syntaxError()
 	}
-	return p.name()
+	name := p.name()
+	if _, _, hides := p.scope.lookup([]string{name}, nil); hides {
+		p.prog.shadowing = append(p.prog.shadowing, name)
+	}
+	return name
 }
 
 // dataType parses the type of v, up to one of the terminators.

@@ -172,6 +172,8 @@ func (h *fakeHost) Notice(_ string, notice pgerror.Error) {
 	h.notices = append(h.notices, notice.Message)
 }
 
+func (h *fakeHost) Setting(string) string { return "" }
+
 func (h *fakeHost) Reserve(_ context.Context, bytes int64) error {
 	if h.reserved+bytes > 1<<20 {
 		return pgerror.New(pgerror.OutOfMemory, "out of memory")

@@ -25,6 +25,8 @@ type Program struct {
 	// implicit is the first slot of the trigger variables, or the slot of $0. It is -1 if there are none.
 	implicit int
 	sql      []*sqlText // all embedded SQL
+	// shadowing lists the declarations that hide a name of an enclosing block.
+	shadowing []string
 }
 
 // programKind determines what a body returns.

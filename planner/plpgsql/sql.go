@@ -12,6 +12,8 @@ import (
 type sqlStatement struct {
 	query query
 	into  *into
+	// counting is set if query stops after its first row. It is the same query, but reads a second row for the check too_many_rows.
+	counting *query
 }
 
 // staticStatement parses an SQL statement and replaces its INTO clause with spaces.
@@ -47,6 +49,8 @@ func (p *parser) staticStatement() *sqlStatement {
 	if s.into != nil {
 		s.query.text.MaxRows = 2 // a second row is an error, except in a SELECT without STRICT
 		if !s.into.strict && p.toks[start].IsWord("select") {
+			counting := *s.query.text
+			s.counting = &query{text: &counting}
 			s.query.text.MaxRows = 1
 		}
 	}
@@ -87,11 +91,22 @@ func (p *parser) query(terminator string) query {
 }
 
 func (s *sqlStatement) execute(f *frame) (*jump, error) {
-	r, err := f.open(&s.query)
+	q, oneRow := &s.query, (*extraCheck)(nil)
+	if s.into != nil && !q.dynamic {
+		if oneRow = enabledCheck(f.host, "too_many_rows"); oneRow != nil && s.counting != nil {
+			q = s.counting
+		}
+	}
+	r, err := f.open(q)
 	if err != nil {
 		return nil, err
 	}
 	defer closeResult(r)
+	return nil, s.useResult(f, r, oneRow)
+}
+
+// useResult sets the targets, FOUND and the row count. oneRow is the check too_many_rows, or nil.
+func (s *sqlStatement) useResult(f *frame, r *routine.Result, oneRow *extraCheck) error {
 	modifies := slices.Contains([]string{"INSERT", "UPDATE", "DELETE", "MERGE"}, r.Tag)
 	if f.rowCount = r.RowCount; !s.query.dynamic && (modifies || r.Columns != nil && r.Tag == "SELECT") {
 		f.setFound(r.RowCount > 0)
@@ -102,27 +117,35 @@ func (s *sqlStatement) execute(f *frame) (*jump, error) {
 		if r.Tag == "SELECT" {
 			e.Hint = "If you want to discard the results of a SELECT, use PERFORM instead."
 		}
-		return nil, e
+		return e
 	case s.into == nil:
-		return nil, nil
+		return nil
 	case r.Columns == nil:
-		return nil, pgerror.New(pgerror.SyntaxError, "INTO used with a command that cannot return data")
+		return pgerror.New(pgerror.SyntaxError, "INTO used with a command that cannot return data")
 	case r.RowCount > 1 && s.query.dynamic && s.into.strict:
-		return nil, pgerror.New(tooManyRows, "query returned more than one row")
+		return pgerror.New(tooManyRows, "query returned more than one row")
 	case r.RowCount > 1 && !s.query.dynamic && (s.into.strict || modifies):
-		return nil, pgerror.New(tooManyRows, "query returned more than one row").
-			WithHint("Make sure the query returns a single row, or use LIMIT 1.")
+		return errSeveralRows()
+	case r.RowCount > 1 && oneRow != nil:
+		if err := oneRow.report(errSeveralRows()); err != nil {
+			return err
+		}
+		f.rowCount = 1
 	case !s.query.dynamic:
 		f.rowCount = min(f.rowCount, 1)
 	}
 	row, ok, err := r.Next(f.ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if !ok && s.into.strict {
-		return nil, pgerror.New(noDataFound, "query returned no rows")
+		return pgerror.New(noDataFound, "query returned no rows")
 	}
-	return nil, f.assignRow(s.into.targets, r, row)
+	return f.assignRow(s.into.targets, r, row)
+}
+
+func errSeveralRows() *pgerror.Error {
+	return pgerror.New(tooManyRows, "query returned more than one row").WithHint("Make sure the query returns a single row, or use LIMIT 1.")
 }
 
 // open runs a query. The caller must close the result.

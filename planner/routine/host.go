@@ -41,6 +41,8 @@ type Host interface {
 	// fails with 2D000 within Protect, and if the routine was not called in a way that allows it.
 	EndTransaction(ctx context.Context, commit, chain bool) error
 	Notice(severity string, notice pgerror.Error)
+	// Setting returns the value of a parameter, or "" if it has none. The name must be in lower case.
+	Setting(name string) string
 	// Reserve charges memory to the session until the routine ends, or releases it if bytes is negative.
 	Reserve(ctx context.Context, bytes int64) error
 	// Step is called for each step of the interpreter. It checks for cancellation and shares the CPU.

@@ -1,0 +1,24 @@
+-- plpgsql.extra_errors and plpgsql.extra_warnings.
+CREATE TYPE checked_pair AS (a int, b int);
+CREATE FUNCTION first_of(n int) RETURNS int LANGUAGE plpgsql AS 'DECLARE x int; BEGIN SELECT g INTO x FROM generate_series(1, n) g; RETURN x; END';
+SELECT first_of(2);
+SET plpgsql.extra_errors = 'too_many_rows';
+SELECT first_of(1);
+SELECT first_of(2);
+DO 'DECLARE x int; BEGIN SELECT 1, 2 INTO x; EXECUTE ''VALUES (1), (2)'' INTO x; END';
+SET plpgsql.extra_errors = 'shadowed_variables, strict_multi_assignment';
+SELECT first_of(2);
+DO 'DECLARE x int; BEGIN SELECT 1, 2 INTO x; END';
+DO 'DECLARE x int; y int; BEGIN FOR x, y IN SELECT 1 LOOP END LOOP; END';
+DO 'DECLARE p checked_pair; BEGIN SELECT 1 INTO p; END';
+DO 'DECLARE p checked_pair; r record; BEGIN SELECT 1, 2 INTO p; SELECT 1, 2, 3 INTO r; DECLARE r int; BEGIN END; END';
+CREATE FUNCTION shadows(n int) RETURNS int LANGUAGE plpgsql AS 'DECLARE n int := 1; BEGIN RETURN n; END';
+SET plpgsql.extra_errors = 'none';
+SET plpgsql.extra_warnings = 'all';
+SELECT first_of(2);
+DO 'DECLARE x int; y int; z int; BEGIN SELECT 1 INTO x, y, z; END';
+CREATE FUNCTION shadows(n int) RETURNS int LANGUAGE plpgsql AS 'DECLARE n int := 1; BEGIN RETURN n; END';
+RESET plpgsql.extra_warnings;
+RESET plpgsql.extra_errors;
+DROP FUNCTION shadows, first_of;
+DROP TYPE checked_pair;
