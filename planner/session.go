@@ -122,7 +122,7 @@ func (s *Session) connectStatements() {
 	})
 	s.statements = prepared.NewSet(b.cfg.Statements, s.conn.Memory, s.frame.StatementTime)
 	s.portals = portals.Set{
-		New: s.newPortal, Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Statements: &s.statements,
+		Types: &s.catalog, New: s.newPortal, Conn: &s.conn, Frame: &s.frame, Tx: &s.tx, Statements: &s.statements,
 		Limit: b.cfg.Portals, Catalog: b.deps.Catalog, Quotas: &b.cursors, Snapshots: b.cfg.Snapshots,
 	}
 	s.log = sqllog.Log{

@@ -70,7 +70,8 @@ func (set *Set) Fetch(ctx context.Context, f *ast.Fetch) (Result, []session.Colu
 		}
 	}
 	if p.scroll != nil {
-		return p.fetchScrollable(ctx, f)
+		rows, columns, err := p.fetchScrollable(ctx, f)
+		return set.withCurrentTypes(rows, columns), columns, err
 	}
 	if f.Move && f.Count == 0 && !f.All && f.Direction != ast.Absolute { // MOVE 0 reports whether the cursor is on a row
 		n := 0
@@ -88,7 +89,7 @@ func (set *Set) Fetch(ctx context.Context, f *ast.Fetch) (Result, []session.Colu
 		return nil, nil, err
 	}
 	if !f.Move {
-		return rows, p.Description.Columns, nil
+		return set.withCurrentTypes(rows, p.Description.Columns), p.Description.Columns, nil
 	}
 	moved := int64(0)
 	for {

@@ -19,8 +19,9 @@ import (
 type Set struct {
 	New        func() *Portal // allocates a portal and its Run
 	Catalog    txn.Catalog
-	Quotas     *quota.Pool // the cursors of all sessions of the node
-	Snapshots  int         // a partition's limit of open snapshots; 0 means no quota
+	Types      *sessionenv.Catalog // the session's view of the types of stored rows
+	Quotas     *quota.Pool         // the cursors of all sessions of the node
+	Snapshots  int                 // a partition's limit of open snapshots; 0 means no quota
 	Conn       *sessionenv.Connection
 	Frame      *sessionenv.Frame
 	Tx         *txnblock.Block

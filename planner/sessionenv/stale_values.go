@@ -13,7 +13,8 @@ import (
 
 // An enum value holds its label, and a row value holds the names and types of its fields. A variable, a bound parameter,
 // a cursor or a queued trigger event can keep such a value while its type is altered. The value can enter a statement
-// only as a parameter, as the result of a routine or in a transition table. It is adapted to the current catalog there.
+// only as a parameter, as the result of a routine or in a transition table. It is adapted to the current catalog there,
+// and in the result of FETCH.
 
 // RefreshValues applies RefreshValue to values of the given types. It does not modify its argument.
 func (v *Catalog) RefreshValues(ctx context.Context, values []datum.Datum, types []datum.Type) ([]datum.Datum, error) {
@@ -38,8 +39,11 @@ func (v *Catalog) RefreshValue(ctx context.Context, d datum.Datum, t datum.Type)
 	return adapted, changed, err
 }
 
-func mayBeStale(d datum.Datum, t datum.Type) bool {
-	return !d.IsNull() && (t.IsUserDefined() || t.Is(datum.Record) || t.Is(datum.RecordArray))
+func mayBeStale(d datum.Datum, t datum.Type) bool { return !d.IsNull() && CanBeStale(t) }
+
+// CanBeStale reports whether RefreshValue can change a value of type t.
+func CanBeStale(t datum.Type) bool {
+	return t.IsUserDefined() || t.Is(datum.Record) || t.Is(datum.RecordArray)
 }
 
 // mapValues replaces the values that adapt changes. It copies the slice only if there are any.
