@@ -34,7 +34,7 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		return nil
 	}
 	costly := d.indexCost() > index.MaxNodes // value columns cost the partitions nothing
-	if where != nil && (costly || x.WhereColumn != 0 || index.NeedsColumn(x.Where)) {
+	if where != nil && (costly || x.WhereColumn != 0 || index.NeedsColumn(x.Where) || mayDivideByZero(where)) {
 		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
 			return err
 		}
@@ -44,7 +44,7 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		if value == nil {
 			continue
 		}
-		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.NeedsColumn(k.Value); !stored {
+		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.NeedsColumn(k.Value) || mayDivideByZero(value); !stored {
 			continue
 		}
 		if where != nil { // the key may fail for rows that are not in the index
@@ -57,6 +57,17 @@ func (d *tableBuilder) chooseIndexStorage(x *catalog.Index) error {
 		}
 	}
 	return nil
+}
+
+// mayDivideByZero reports whether x has a divisor that depends on the row. Partitions could compute x, but only the statement
+// that computes a value column can reject the row.
+func mayDivideByZero(x expr.Expr) (found bool) {
+	expr.Walk(x, func(x expr.Expr) bool {
+		call, ok := x.(*expr.Call)
+		found = found || ok && (call.Op == "/" || call.Op == "%") && len(call.Args) == 2 && expr.HasColumns(call.Args[1])
+		return !found
+	})
+	return found
 }
 
 // foldedKeys returns the keys of x, with FoldsUnicode set as it would be in a new index.
