@@ -61,6 +61,7 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	}
 	for i, r := range f.scope.relations[first:] {
 		r.nullable = r.nullable || e.Kind == ast.FullJoin || e.Kind == ast.LeftJoin && first+i >= middle || e.Kind == ast.RightJoin && first+i < middle
+		r.noteJoin(out)
 	}
 	if u.merged != nil {
 		if err := b.checkDuplicateAliases(f.scope.relations[first:], []*scopeRelation{u.merged}); err != nil {
@@ -72,7 +73,7 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	if e.Alias == "" {
 		return out, nil
 	}
-	r := &scopeRelation{name: e.Alias}
+	r := &scopeRelation{name: e.Alias, isJoin: true}
 	for _, inner := range f.scope.relations[first:] {
 		for _, c := range inner.columns {
 			if !c.hidden && !c.merged {
@@ -86,6 +87,16 @@ func (b *queryBinder) join(f *fromClause, e *ast.Join) (logical.Relation, error)
 	}
 	f.scope.relations = append(f.scope.relations[:first:first], r)
 	return out, nil
+}
+
+// noteJoin sets r.inJoin if r is an input of j.
+func (r *scopeRelation) noteJoin(j *logical.Join) {
+	switch r.rows {
+	case j.Left:
+		r.inJoin = &j.Left
+	case j.Right:
+		r.inJoin = &j.Right
+	}
 }
 
 // usingBinder binds JOIN ... USING and NATURAL JOIN. Each pair of same-named columns is compared for equality and
@@ -106,7 +117,7 @@ func (u *usingBinder) bind() (expr.Expr, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
-	u.merged = &scopeRelation{name: u.join.UsingAlias}
+	u.merged = &scopeRelation{name: u.join.UsingAlias, isJoin: true}
 	equal := make([]expr.Expr, 0, len(names))
 	for i, name := range names {
 		u.binder.budget.countMemory(2 * columnBytes)

@@ -16,6 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/checked"
 	"github.com/ssmr/ssmr/planner/logical"
 	"github.com/ssmr/ssmr/planner/optimize"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // Scope holds the relations whose columns are visible in one query.
@@ -35,16 +36,18 @@ type scopeRelation struct {
 	schema       string // empty if the relation has an alias
 	originalName string // the table's own name, if an alias hides it
 	columns      []scopeColumn
-	read         bool             // the statement reads at least one of its columns
-	readInText   bool             // the statement's text reads one, and not just a rewrite of it
-	readsCTID    bool             // the statement reads its ctid
-	scalar       bool             // a single-column function result; the relation name denotes that column
-	rows         logical.Relation // the row source; nil for a join
-	table        *catalog.Table   // set for a table or view
-	nullable     bool             // an outer join may find no row of it
-	matchMarker  *expr.Column     // for a subquery in FROM; see isNullExtended
-	wholeRow     *scopeColumn     // for OLD and NEW in a trigger's condition; see triggerRow
-	resultType   datum.Type       // the composite type of a function's rows, if it has one
+	read         bool              // the statement reads at least one of its columns
+	readInText   bool              // the statement's text reads one, and not just a rewrite of it
+	readsCTID    bool              // the statement reads its ctid
+	scalar       bool              // a single-column function result; the relation name denotes that column
+	rows         logical.Relation  // the row source; nil for a join
+	table        *catalog.Table    // set for a table or view
+	nullable     bool              // an outer join may find no row of it
+	matchMarker  *expr.Column      // see isNullExtended
+	inJoin       *logical.Relation // the input of a join that holds rows, or nil
+	isJoin       bool              // the relation is the alias of a join or of its USING columns
+	wholeRow     *scopeColumn      // for OLD and NEW in a trigger's condition; see triggerRow
+	resultType   datum.Type        // the composite type of a function's rows, if it has one
 	// currentColumns is set for a relation in stored text, whose columns are those that existed when the text was stored.
 	// It lists the present columns, which make up the table's whole row.
 	currentColumns []scopeColumn
@@ -393,33 +396,18 @@ func (b *columnBinder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scop
 
 // isNullExtended returns an expression that is true if an outer join found no matching row in r.
 func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
-	switch rows := r.rows.(type) {
-	case *logical.Table:
-		at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 })
-		if at >= 0 {
-			system := r.columns[at]
-			system.derived = true // its value is not revealed, so it needs no privilege
-			return expr.NewIsNull(b.reference(system, n), false)
-		}
-	case *logical.Subquery: // add a marker column that is never NULL
-		q := rows.Query
-		if r.matchMarker == nil {
-			r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
-			q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
-		}
-		return expr.NewIsNull(r.matchMarker, false)
-	case *logical.ComputedRows:
+	switch r.rows.(type) {
+	case *logical.ComputedRows, *logical.CTEReference:
 		if !r.nullable {
 			return expr.NewBool(false), nil
 		}
-		if counted := withOrdinality(rows.Stage); counted != nil {
-			rows.Stage = counted
-			return expr.NewIsNull(expr.NewColumn(rows.Base+len(counted.Series), datum.Int8, "ordinality"), false)
-		}
-	case *logical.CTEReference:
-		if !r.nullable {
+	case nil:
+		if r.isJoin { // as in PostgreSQL 15, the row is built from the columns above all joins
 			return expr.NewBool(false), nil
 		}
+	}
+	if marker := b.markerOf(r, n); marker != nil {
+		return expr.NewIsNull(marker, false)
 	}
 	all := make([]expr.Expr, len(fields))
 	for i, x := range fields {
@@ -429,4 +417,49 @@ func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n as
 		}
 	}
 	return expr.NewAnd(all...)
+}
+
+// markerOf returns a column that is not NULL in any row of r, which it adds if necessary. It returns nil if it cannot.
+func (b *columnBinder) markerOf(r *scopeRelation, n ast.Node) expr.Expr {
+	if r.matchMarker != nil {
+		return r.matchMarker
+	}
+	switch rows := r.rows.(type) {
+	case *logical.Table:
+		if at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 }); at >= 0 {
+			system := r.columns[at]
+			system.derived = true // its value is not revealed, so it needs no privilege
+			return b.reference(system, n)
+		}
+	case *logical.Subquery:
+		return r.addMarker(rows)
+	case *logical.CTEReference:
+		if r.inJoin != nil && !rows.Working { // other references share the query, so a subquery around this one gets the marker
+			inner := &logical.CTEReference{Base: b.optimizer.NewColumnIDs(len(r.columns)), With: rows.With}
+			around := &logical.Subquery{Base: rows.Base, Query: &logical.Select{From: inner}}
+			for i, c := range r.columns {
+				around.Query.Output = append(around.Query.Output, logical.Column{Expr: expr.NewColumn(inner.Base+i, c.typ, c.name), Name: c.name})
+			}
+			*r.inJoin = around
+			return r.addMarker(around)
+		}
+	case *logical.ComputedRows:
+		if counted := withOrdinality(rows.Stage); counted != nil {
+			rows.Stage = counted
+			return expr.NewColumn(rows.Base+len(counted.Series), datum.Int8, "ordinality")
+		}
+		if call, ok := rows.Stage.(*plan.Values); ok && call.Columns == 1 && len(call.Rows) == 1 { // see rowsFromStage
+			rows.Stage = &plan.Values{Rows: [][]expr.Expr{{call.Rows[0][0], expr.NewBool(true)}}, Columns: 2}
+			r.matchMarker = expr.NewColumn(rows.Base+1, datum.Bool, "found")
+			return r.matchMarker
+		}
+	}
+	return nil
+}
+
+func (r *scopeRelation) addMarker(rows *logical.Subquery) expr.Expr {
+	q := rows.Query
+	r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
+	q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
+	return r.matchMarker
 }
