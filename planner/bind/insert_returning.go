@@ -22,7 +22,7 @@ func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.
 	q := &logical.Select{From: &logical.CTEReference{Base: base, With: with}}
 	for _, x := range project {
 		first := base
-		interleaves := b.exprs.interleavesWithInsert(x) && !expr.HasSubquery(x)
+		interleaves := b.exprs.interleavesWithInsert(x)
 		if interleaves {
 			first = 0
 		}

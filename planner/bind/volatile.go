@@ -99,7 +99,8 @@ func (b *ExprBinder) markReturning(list []expr.Expr) error {
 // interleavesWithInsert reports whether x, an item of RETURNING, must be evaluated for one row of an INSERT before the
 // next row is computed.
 func (b *ExprBinder) interleavesWithInsert(x expr.Expr) bool {
-	return expr.CallsSessionFunction(x, append(b.changingReaders(), stateWriters...)...) || expr.HasRoutine(x) && expr.HasVolatileSessionCall(x)
+	return expr.CallsSessionFunction(x, append(b.changingReaders(), stateWriters...)...) || expr.HasRoutine(x) && expr.HasVolatileSessionCall(x) ||
+		b.optimizer.SubqueriesHaveEffect(x)
 }
 
 // interleavesWithUpsert is like interleavesWithInsert for a part of ON CONFLICT. It ignores settings, because PostgREST counts

@@ -15,7 +15,7 @@ import (
 // AllowEffectsInKeys sets expr.Subquery.OnDemand in a condition on t, whose columns start at base. It is false in the terms that
 // read only indexed columns. cond may be nil.
 func (p *Planner) AllowEffectsInKeys(cond expr.Expr, t *catalog.Table, base logical.ColumnID) (expr.Expr, error) {
-	if !expr.HasSubquery(cond) || !p.hasEffect(cond) {
+	if !expr.HasSubquery(cond) || !p.SubqueriesHaveEffect(cond) {
 		return cond, nil
 	}
 	terms := slices.Clone(conjuncts(cond))

@@ -29,8 +29,8 @@ func (p *Planner) HasEffect(q *logical.Select) bool {
 	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.query(q)
 }
 
-// hasEffect is like HasEffect for the subqueries of x.
-func (p *Planner) hasEffect(x expr.Expr) bool {
+// SubqueriesHaveEffect is like HasEffect for the subqueries of x.
+func (p *Planner) SubqueriesHaveEffect(x expr.Expr) bool {
 	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.subqueries(x)
 }
 
