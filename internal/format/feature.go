@@ -176,6 +176,12 @@ var StableCopyMarkers = Feature{14}
 // OrderedSchemaJobs makes the oracle delay a change that concerns the same objects or placement group name as an unpublished job.
 var OrderedSchemaJobs = Feature{14}
 
+// FormerGroups adds catalog.Table.FormerGroups.
+var FormerGroups = Feature{14}
+
+// AllAccents adds catalog.Definition.AllAccents, and the variants of the functions of unaccent that it selects.
+var AllAccents = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -202,8 +202,8 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	return failure.WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table. If all tenants may see the rows, set the option placement to 'auto'.")
 }
 
-// reachesTenants reports whether foreign keys, a tenant column or the queries of views lead from t into the tenants' placement
-// groups. They do not lead through a table whose placement a user has chosen. A function of a view may read any table.
+// reachesTenants reports whether foreign keys, the names of columns, the table's origin or the queries of views lead from t into the
+// tenants' placement groups. They do not lead through a table whose placement a user has chosen. A function of a view may read any table.
 func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen map[object.OID]bool) bool {
 	if t == nil || seen[t.OID] {
 		return false
@@ -227,7 +227,47 @@ func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen
 	isTenantColumn := func(c catalog.Column) bool {
 		return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups)
 	}
-	return slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) })
+	if slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) }) {
+		return true
+	}
+	return !snap.Temporary(t) && (t.FormerGroups == groups || slices.ContainsFunc(b.parentsByName(t), reaches))
+}
+
+// parentsByName returns the tables after which columns of t are named, as invoice_id is after invoices. It omits the columns
+// that have a foreign key. A prefix of a table's name is ignored only if no table has the plain name.
+func (b *rowSecurityBinder) parentsByName(t *catalog.Table) (parents []object.OID) {
+	for i := range t.Columns {
+		stem, isKey := strings.CutSuffix(inflect.Fold(t.Columns[i].Name), "id")
+		isDeclared := func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, i) }
+		if !isKey || stem == "" || t.Columns[i].Hidden || slices.ContainsFunc(t.ForeignKeys, isDeclared) {
+			continue
+		}
+		if b.byName == nil {
+			b.indexTableNames()
+		}
+		named := b.byName[stem]
+		if named == nil {
+			named = b.byLastWord[stem]
+		}
+		parents = append(parents, named...)
+	}
+	return parents
+}
+
+func (b *rowSecurityBinder) indexTableNames() {
+	snap := b.config.Catalog
+	b.byName, b.byLastWord = make(map[string][]object.OID), make(map[string][]object.OID)
+	for t := range snap.Tables.Values() {
+		if t.View != nil || !isPermanentIn(snap, t) {
+			continue
+		}
+		for _, name := range inflect.Singulars(t.Name) {
+			b.byName[name] = append(b.byName[name], t.OID)
+		}
+		for _, name := range inflect.Singulars(inflect.LastWord(t.Name)) {
+			b.byLastWord[name] = append(b.byLastWord[name], t.OID)
+		}
+	}
 }
 
 // relativesHaveTenants reports whether t has the same kind of rows as a table in the tenants' placement groups. That holds for all

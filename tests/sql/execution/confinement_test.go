@@ -253,6 +253,36 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 	})
 }
 
+// TestConfinementFailsWithoutForeignKey covers the tables that only their names or their origin tie to the tenants.
+func TestConfinementFailsWithoutForeignKey(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec(`CREATE TABLE accounts (id int PRIMARY KEY); CREATE TABLE invoices (id int PRIMARY KEY, account_id int NOT NULL REFERENCES accounts);
+			CREATE TABLE notes (id int PRIMARY KEY, owner int NOT NULL REFERENCES invoices); CREATE TABLE memos (LIKE notes INCLUDING ALL);
+			CREATE TABLE tags (tag_id int PRIMARY KEY); CREATE TABLE synonyms (tag_id int);
+			CREATE TABLE invoice_tags (invoice_id int NOT NULL REFERENCES invoices, tag_id int);
+			ALTER TABLE memos ADD CONSTRAINT owned FOREIGN KEY (owner) REFERENCES invoices`)
+		s.exec("APPLY PLACEMENT ADVICE FOR accounts")
+		s.exec(`CREATE TABLE items (invoice_id int); CREATE TABLE parts ("itemId" int); CREATE TABLE notes_new (LIKE notes INCLUDING ALL);
+			CREATE TABLE notes_old AS TABLE notes; CREATE TABLE notes_older (LIKE notes_old)`)
+		s.exec("ALTER TABLE memos DROP CONSTRAINT owned")
+		s.exec("ALTER TABLE memos RESET ('placement.follow')")
+		confined := s.another()
+		confined.exec("SET ssmr.tenant = '7'")
+		unplaced := []string{"parts", "items", "notes_new", "notes_old", "notes_older", "memos"}
+		for _, table := range unplaced {
+			confined.want("SELECT count(*) FROM "+table, "55000")
+		}
+		confined.want("SELECT count(*) FROM tags, synonyms", "0")
+		confined.exec("CREATE TEMP TABLE draft (LIKE notes, invoice_id int)")
+		confined.want("SELECT count(*) FROM draft", "0")
+		for _, table := range unplaced {
+			s.exec("ALTER TABLE " + table + " SET (placement = 'auto')")
+			confined.want("SELECT count(*) FROM "+table, "0")
+		}
+	})
+}
+
 func TestStatementCannotSetItsOwnTenant(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		s := startTracker(t, 1)
