@@ -34,6 +34,9 @@ type Definition struct {
 	NoConnections bool `json:"no_connections,omitempty"`
 	// Statistics is set for a statistics object. It needs format.StatisticsObjects.
 	Statistics *StatisticsObject `json:"statistics,omitempty"`
+	// AllAccents is set for the extension unaccent if it was created with format.AllAccents. An older one keeps its rules, because
+	// indexes may have stored their results.
+	AllAccents bool `json:"all_accents,omitempty"`
 }
 
 // Dependencies returns the OIDs of the tables and definitions that a routine, an operator or a statistics object

@@ -87,10 +87,14 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 			}
 		}
 		call, err := expr.NewFunction(builtinName(e), x...)
-		if err == nil {
-			b.noteBuiltinCall(e, call, p)
+		if err != nil {
+			return nil, err
 		}
-		return call, err
+		b.noteBuiltinCall(e, call, p)
+		if (e.Name == "unaccent" || e.Name == "ts_lexize") && b.names.removesAllAccents() {
+			return expr.WithAllAccents(call)
+		}
+		return call, nil
 	})
 }
 

@@ -59,6 +59,12 @@ func (r *Resolver) ExtensionSchemaOf(function string) (schema object.OID, ok boo
 	return d.Schema, true
 }
 
+// removesAllAccents returns catalog.Definition.AllAccents. The plan becomes invalid if that changes.
+func (r *Resolver) removesAllAccents() bool {
+	_, installed := r.ExtensionSchemaOf("unaccent")
+	return installed && r.config.Catalog.Extension("unaccent").AllAccents
+}
+
 // MayReplaceExtensionFunction reports whether a routine hides an extension's function that has the same schema and
 // signature. Only a superuser's routine does, because any other could capture the calls of more privileged roles.
 func (r *Resolver) MayReplaceExtensionFunction(routine *catalog.Definition) bool {

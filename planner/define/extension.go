@@ -52,6 +52,7 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	}
 	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
 	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
+	out.Change.Set[0].AllAccents = x.Name == "unaccent" && b.Config.Catalog.Cluster.Has(format.AllAccents)
 	return p, nil
 }
 

@@ -38,7 +38,7 @@ func functionTables() [][]sqlfn.Def {
 		mathfn.Functions(), textfn.Functions(), timefn.Functions(), formatfn.Functions(), jsonfn.Functions(),
 		arrayfn.Functions(), systemfn.Functions(), enumfn.Functions(), rowfn.Functions(), collatefn.Functions(), netfn.Functions(),
 		bitfn.Functions(), rangefn.Functions(), contribfn.Functions(), bloomFunctions(), pretendFunctions(),
-		searchfn.Functions(), fuzzyfn.Functions(), systemfn.InquiryFunctions(), geofn.Functions(), systemfn.TransactionIDFunctions(),
+		searchfn.Functions(), searchfn.AllAccentsFunctions(), fuzzyfn.Functions(), systemfn.InquiryFunctions(), geofn.Functions(), systemfn.TransactionIDFunctions(),
 		systemfn.MessageFunctions(),
 		systemfn.SubtableFunctions(), textfn.PartitionHashFunctions(),
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/expr/searchfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -215,6 +216,9 @@ func TestBuiltinTablesAreComplete(t *testing.T) {
 			key := f.Name + "(" + f.Args + ")"
 			if rules := textfn.CaseRulesOf(f.ID); rules != textfn.UnicodeCase { // a variant has the signature of its original, and is not found by name
 				key += " for the case rules " + strconv.Itoa(int(rules))
+			}
+			if slices.Contains(oidsOf(searchfn.AllAccentsFunctions()), f.ID) {
+				key += " for all accents"
 			}
 			if seen[key] || ids[f.ID] != "" {
 				t.Errorf("%s (%d) twice", key, f.ID)

@@ -96,9 +96,6 @@ func headline(env *sqlfn.Env, config *analyzer.Config, a []datum.Datum) (datum.D
 }
 
 func lexize(env *sqlfn.Env, oid, word datum.Datum) (datum.Datum, error) {
-	if oid.Int() == datum.UnaccentDictionaryOID {
-		return lexizeUnaccent(env, word.Text())
-	}
 	d := analyzer.DictionaryByOID(uint32(oid.Int()))
 	if d == nil {
 		return datum.Null, pgerror.New(pgerror.UndefinedObject, "text search dictionary with OID %d does not exist", oid.Int())

@@ -9,6 +9,7 @@ import (
 
 // Functions returns the text search functions, with their OIDs, types and properties from PostgreSQL 15's pg_proc.
 func Functions() []sqlfn.Def {
+	common := accentRules(commonRules)
 	return []sqlfn.Def{
 		sqlfn.Define(3327, "array_to_tsvector", "_text", "tsvector", "", arrayToVector),
 		sqlfn.Define(3759, "get_current_ts_config", "", "regconfig", "sh", sqlfn.WithSession(currentConfig)),
@@ -49,7 +50,7 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(4206, "ts_headline", "regconfig,json,tsquery", "json", "", givenConfig(headline)),
 		sqlfn.Define(4207, "ts_headline", "json,tsquery,text", "json", "sh", defaultConfig(headline)),
 		sqlfn.Define(4208, "ts_headline", "json,tsquery", "json", "sh", defaultConfig(headline)),
-		sqlfn.Define(3723, "ts_lexize", "regdictionary,text", "_text", "", lexize),
+		sqlfn.Define(3723, "ts_lexize", "regdictionary,text", "_text", "", common.lexize),
 		sqlfn.Define(3635, "ts_match_qv", "tsquery,tsvector", "bool", "", swapped(match)),
 		sqlfn.Define(3761, "ts_match_tq", "text,tsquery", "bool", "sh", defaultConfig(matchText)),
 		sqlfn.Define(3760, "ts_match_tt", "text,text", "bool", "sh", defaultConfig(matchText)),
@@ -89,8 +90,8 @@ func Functions() []sqlfn.Def {
 		sqlfn.Define(5009, "websearch_to_tsquery", "text", "tsquery", "sh", defaultConfig(textToQuery((*analyzer.Config).WebSearchQuery))),
 
 		// The extension unaccent.
-		sqlfn.Define(90715, "unaccent", "text", "text", "s", unaccent),
-		sqlfn.Define(90716, "unaccent", "regdictionary,text", "text", "s", unaccent),
+		sqlfn.Define(90715, "unaccent", "text", "text", "s", common.unaccent),
+		sqlfn.Define(90716, "unaccent", "regdictionary,text", "text", "s", common.unaccent),
 
 		// The columns of set-returning functions. Only the binder calls these.
 		sqlfn.Define(90700, "unnest.lexeme", "tsvector", "_text", "", entryColumn(entryLexeme)),
