@@ -12,10 +12,14 @@ import (
 // values, and any other two collide with a probability of 2^-62. object.NewRevision reaches this range only after 2^41 log
 // entries.
 func ChosenRevision(id object.TransactionID) object.Revision {
-	const first = 1 << 62
 	origin := xxhash.Sum64(binary.BigEndian.AppendUint64([]byte(id.Node), id.Incarnation))
-	return object.Revision(first + (origin+id.Sequence)%first)
+	return object.Revision(firstChosenRevision + (origin+id.Sequence)%firstChosenRevision)
 }
+
+const firstChosenRevision = 1 << 62
+
+// IsChosenRevision reports whether r is a result of ChosenRevision.
+func IsChosenRevision(r object.Revision) bool { return r >= firstChosenRevision }
 
 // The system column xmin is FirstXID + revision % XIDModulus.
 const (

@@ -186,7 +186,7 @@ func (ds *Delegations) Commit(ctx context.Context, t *command.Transaction, recei
 		return err
 	}
 	body := &command.Prepare{
-		Transaction: c.Active.NextID(), Participants: []object.PartitionID{d.Partition},
+		Transaction: c.Active.NextID(), Participants: []object.PartitionID{d.Partition}, Revision: t.Revision,
 		Owner: t.Owner, Grant: t.Parts[0].Grant, Part: t.Parts[0].Part, Receipt: receipt,
 	}
 	k := rpc.NewCommand(d.Partition, object.CommandID{Node: d.from, Incarnation: d.ID.Incarnation, Sequence: d.Command}, d.Acknowledged, body)

@@ -291,6 +291,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 	p.FixesTenantFor = b.Exprs.settingCalls.guardedTable(p.Tables)
 	b.dml.finishCascades(p)
 	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
+	p.CursorRows = b.dml.cursorRows
 	p.ReadsXmin = b.columns.system.readsXmin
 	p.ExecutedPlan().ReadsXmin = p.ReadsXmin
 	switch executed := p.ExecutedPlan(); executed.Root.(type) {

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -21,11 +22,21 @@ func (sel *selectBuilder) addCursorKeys(q *logical.Select) (list []plan.CursorPo
 		if !ok || t.Lock == nil && len(tables) > 1 {
 			continue
 		}
-		list = append(list, plan.CursorPosition{Table: t.Table.OID, Column: len(q.Output)})
-		for _, k := range t.Table.OwnKey() {
-			c := &t.Table.Columns[k]
-			q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(t.Base+k, c.Type, c.Name), Name: c.Name})
+		list = append(list, plan.CursorPosition{Table: t.Table.OID, Column: len(q.Output), Unlocked: t.Lock == nil})
+		add := func(position int, c *catalog.Column) {
+			q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(t.Base+position, c.Type, c.Name), Name: c.Name})
 		}
+		key, own := t.Table.PrimaryKey, t.Table.OwnKey()
+		for _, k := range own {
+			add(k, &t.Table.Columns[k])
+		}
+		if t.Lock != nil {
+			continue
+		}
+		for _, k := range key[:len(key)-len(own)] {
+			add(k, &t.Table.Columns[k])
+		}
+		add(len(t.Table.Columns)+catalog.RevisionColumn, &catalog.SystemColumns[catalog.RevisionColumn])
 	}
 	return list
 }
@@ -47,11 +58,14 @@ func (w *writeTarget) currentOfCondition(c *ast.CurrentOf) (x expr.Expr, err err
 			return nil, err
 		}
 	}
+	part := func(i int, t datum.Type) expr.Expr {
+		return mustFunction("cursor_key", cursor, text(w.table.Name), number(int64(w.table.OID)), number(int64(i)), expr.NewConst(datum.Null, t))
+	}
+	w.binder.cursorRows = append(w.binder.cursorRows,
+		plan.CursorRow{Table: w.table, ID: part(plan.CursorRowID, datum.Bytea), Revision: part(plan.CursorRevision, datum.Int8)})
 	for i, k := range w.table.OwnKey() {
 		col := &w.table.Columns[k]
-		value := mustFunction("cursor_key", cursor, text(w.table.Name), number(int64(w.table.OID)), number(int64(i)),
-			expr.NewConst(datum.Null, col.Type))
-		same, err := expr.NewOperator("=", expr.NewColumn(w.base+k, col.Type, col.Name), value)
+		same, err := expr.NewOperator("=", expr.NewColumn(w.base+k, col.Type, col.Name), part(i, col.Type))
 		if err == nil && x != nil {
 			same, err = expr.NewAnd(x, same)
 		}

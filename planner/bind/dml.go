@@ -32,7 +32,8 @@ type dmlBinder struct {
 	builder    *planBuilder
 	optimizer  *optimize.Planner
 
-	cascades []plan.Cascade // see noteWrite
+	cascades   []plan.Cascade   // see noteWrite
+	cursorRows []plan.CursorRow // see currentOfCondition
 }
 
 // selectStatement binds a top-level SELECT or VALUES statement.

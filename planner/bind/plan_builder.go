@@ -61,6 +61,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		return err
 	}
 	optimize.UseTableOrder(queried)
+	optimize.LockOnDemand(queried)
 	b.optimizer.BatchScans(queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex

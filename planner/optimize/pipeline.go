@@ -49,6 +49,9 @@ func (p *pipelineBuilder) build() plan.Stage {
 		p.lockFirst(order)
 	default:
 		p.sort(order)
+		if sort, ok := p.stage.(*plan.Sort); ok && p.scan != nil && sort.Input == p.scan {
+			sort.BeforeLocks = p.scan.Lock != nil
+		}
 		p.shareLimit()
 		p.skipOffset()
 	}

@@ -28,6 +28,9 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 	if e.HasEffect && len(e.Params) == 0 && !j.selectsKeys(c) { // a join may read its right side although the left one is empty
 		return nil, nil
 	}
+	if e.Kind == plan.ExistsSubquery && locksRows(e.Query.From) { // a join would lock all matches instead of the first
+		return nil, nil
+	}
 	if locksByRevision(e.Query.From) { // its columns would not reach the stage that locks
 		return nil, nil
 	}

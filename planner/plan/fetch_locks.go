@@ -18,11 +18,11 @@ func (p *Plan) FetchLockStage(accessesTables RoutineTest) Stage {
 	}
 	switch s := source.(type) {
 	case *Scan:
-		if canLockOnFetch(s) {
+		if s.CanLockOnFetch() {
 			return s
 		}
 	case *Sort:
-		if scan, ok := s.Input.(*Scan); ok && canLockOnFetch(scan) {
+		if scan, ok := s.Input.(*Scan); ok && scan.CanLockOnFetch() {
 			return s
 		}
 	case *LockRows:
@@ -98,7 +98,33 @@ func (accessesTables RoutineTest) readsSnapshot(x expr.Expr) bool {
 	return expr.HasSubquery(x) || expr.HasStableRoutine(x) && slices.ContainsFunc(expr.Routines(x), reads)
 }
 
-func canLockOnFetch(s *Scan) bool {
+// Demand describes how a stage that locks rows is read by an enclosing query, which may stop before the last row.
+type Demand struct {
+	// Limits lists Limit stages that receive every row of the stage. If there are none, the stage locks one row at a time.
+	Limits []*Limit
+	// Sort, if not nil, is the stage directly above a scan. The scan sorts in its place, and locks the rows in that order.
+	Sort *Sort
+}
+
+// RowsNeeded returns the lesser of own and the number of rows that d needs. -1 stands for all rows. d may be nil.
+func (d *Demand) RowsNeeded(env *expr.Env, own int64) (int64, error) {
+	if d == nil {
+		return own, nil
+	}
+	for _, l := range d.Limits {
+		n, err := l.RowsNeeded(env)
+		if err != nil {
+			return 0, err
+		}
+		if own < 0 || n >= 0 && n < own {
+			own = n
+		}
+	}
+	return own, nil
+}
+
+// CanLockOnFetch reports whether s locks several rows, and can lock each one when it is read.
+func (s *Scan) CanLockOnFetch() bool {
 	return s.Lock != nil && s.LockedBy == nil && s.Limit == nil && s.Goal == nil && !s.Access.byOneUniqueKey()
 }
 

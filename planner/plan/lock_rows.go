@@ -13,6 +13,8 @@ type LockRows struct {
 	Tables []LockedTable // tables with a Lock come first
 	// Limit, if not nil, is the Limit stage above this one. Only as many rows as it needs are locked.
 	Limit *Limit
+	// Demand is as in Scan.
+	Demand *Demand
 	// Ordered means that the query has ORDER BY, so the client may rely on the order of the locks.
 	Ordered bool
 }

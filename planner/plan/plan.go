@@ -81,6 +81,10 @@ type Plan struct {
 	ReadOnly bool
 	// LocksRows means that the plan has a LockRows stage.
 	LocksRows bool
+	// LocksOnDemand means that a stage may take its locks only when its rows are needed. See Demand.
+	LocksOnDemand bool
+	// CursorRows has an element for each WHERE CURRENT OF.
+	CursorRows []CursorRow
 	// ReadsGlobalIndex means that some scan in the plan finds its rows through a global index or through their
 	// parents, without locking them. That takes two reads, which must see the same snapshot.
 	ReadsGlobalIndex bool
@@ -156,6 +160,22 @@ type Query struct {
 type CursorPosition struct {
 	Table  object.OID
 	Column int // index of the first primary key column in the row
+	// Unlocked means that the cursor does not lock the row. The key is then followed by the other columns of the storage key, and
+	// by the row's revision.
+	Unlocked bool
+}
+
+// The parts of a cursor's position other than the columns of the key, which are numbered from 0.
+const (
+	CursorRowID    = -1 // bytea
+	CursorRevision = -2 // bigint
+)
+
+// CursorRow is the row that WHERE CURRENT OF addresses, as the cursor has read it. Both expressions are NULL if the cursor has
+// locked the row.
+type CursorRow struct {
+	Table        *catalog.Table
+	ID, Revision expr.Expr
 }
 
 // Explain shows another plan. With Analyze, it also executes the plan and shows measurements. The result has one

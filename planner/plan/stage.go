@@ -52,6 +52,8 @@ type Scan struct {
 	// Lock, if not nil, locks the returned objects, as for FOR UPDATE or FOR SHARE. Program then has neither
 	// aggregates nor DISTINCT.
 	Lock *Lock
+	// Demand, if not nil, means that only some of the rows may be needed, and that the others must stay unlocked.
+	Demand *Demand
 	// LockedBy, if not nil, is the stage that rereads and locks the objects on behalf of this scan.
 	LockedBy *LockRows
 	// Provisional means that of the objects that the scan reads, only those that the LockedBy stage returns are
@@ -214,6 +216,8 @@ type Sort struct {
 	// Presorted is the number of leading keys of Order by which the input is already sorted. Each run of rows that tie on
 	// them is sorted separately.
 	Presorted int
+	// BeforeLocks means that Input is the locking scan of the query that has this ORDER BY.
+	BeforeLocks bool
 	// Limit, if not nil, is the Limit stage above this one. Only the first limit plus offset rows are needed.
 	Limit *Limit
 }

@@ -14,7 +14,7 @@ import (
 
 // CursorKey implements WHERE CURRENT OF. It returns one primary key column of the table row that the cursor is
 // positioned on. It follows the transaction's own changes of the key, and returns NULL if the transaction has deleted
-// the row.
+// the row. column may also be plan.CursorRowID or plan.CursorRevision.
 func (set *Set) CursorKey(name, table string, oid uint32, column int) (datum.Datum, error) {
 	p := set.Get(name)
 	if p == nil {
@@ -50,11 +50,28 @@ func (set *Set) CursorKey(name, table string, oid uint32, column int) (datum.Dat
 		return reject("is not positioned on a row")
 	}
 	t := position.Plan.Tables[slices.IndexFunc(position.Plan.Tables, func(t *catalog.Table) bool { return t.OID == at.Table })]
+	if column < 0 {
+		return rowAsRead(t, at, row, column)
+	}
 	key, err := set.Tx.Ensure().Keys.Follow(t, row[at.Column:][:len(t.OwnKey())], position.OpenedAt)
 	if key == nil {
 		return datum.Null, err
 	}
 	return key[column], nil
+}
+
+// rowAsRead returns the id or the revision that a cursor has read, or NULL if the cursor has locked the row.
+func rowAsRead(t *catalog.Table, at plan.CursorPosition, row []datum.Datum, part int) (datum.Datum, error) {
+	if !at.Unlocked {
+		return datum.Null, nil
+	}
+	row = row[at.Column:]
+	own, all := len(t.OwnKey()), len(t.PrimaryKey)
+	if part == plan.CursorRevision {
+		return row[all], nil
+	}
+	id, err := plan.KeyOf(t, slices.Concat(row[own:all], row[:own]))
+	return datum.NewBytes([]byte(id)), err
 }
 
 // TrackCursorKeys makes the transaction record what becomes of the rows that can be updated through a cursor with the

@@ -84,6 +84,9 @@ func (wr *Writer) removeOldKeys(ctx context.Context, t *catalog.Table, r *rekeye
 	if r.removed {
 		return nil
 	}
+	if !t.Follows() && !stmt.HasGuessableGroups(t) { // otherwise a cursor that misses the row fails; see WatchesRegrouping
+		wr.Tx.NoteKeyChange()
+	}
 	defer wr.Tx.Keys.NoteRekeyed(t, r.gone, r.made)()
 	return wr.DeleteByIDs(ctx, t, r.gone)
 }

@@ -63,6 +63,9 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 	if x, ok := wr.Plan.Root.(*plan.Explain); ok && !x.Analyze { // nothing is left to finish
 		return root(ctx, x)
 	}
+	if err := wr.lockCursorRows(ctx); err != nil {
+		return err
+	}
 	routines, ctes := wr.RunsRoutines(), wr.Plan.HasModifyingCTE()
 	if routines && !wr.Tx.InheritsView() || !routines && ctes { // its reads must not see the writes of its other parts
 		defer wr.hideOwnWrites()()
@@ -77,10 +80,10 @@ func (wr *Writer) Execute(ctx context.Context, root func(context.Context, plan.R
 	if err := root(ctx, wr.Plan.Root); err != nil {
 		return err
 	}
-	if !routines && !ctes {
+	if !routines && !ctes && (!wr.Plan.LocksOnDemand || wr.Tx == nil) {
 		return wr.Constraints.Finish(ctx)
 	}
-	// All rows are computed here, so that no routine runs and no CTE writes after the statement has started.
+	// All rows are computed here, so that no routine runs, no CTE writes and no lock is taken after the statement has started.
 	if _, query := wr.Plan.Root.(*plan.Query); wr.Rows != nil && (routines || query) && !wr.Scanner.WorksOnFetch() {
 		if n := wr.Settings.MaxRows; n > 0 && query {
 			wr.Rows = operator.First(wr.Rows, n)

@@ -3,7 +3,6 @@ package scans
 import (
 	"context"
 
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plan"
@@ -11,7 +10,7 @@ import (
 
 // The rows of a cursor are found when it is opened, and locked as they are fetched. A fetch reads the rows again under
 // their locks, and drops those that no longer match. Other statements of the transaction run between the fetches, so each fetch
-// releases only locks that it has taken itself.
+// releases only locks that it has taken itself. A stage with a plan.Demand works in the same way within its statement.
 
 // fetchLocks is the state of a statement whose Settings.FetchLocks is set.
 type fetchLocks struct {
@@ -25,23 +24,30 @@ func (sc *Scanner) WorksOnFetch() bool { return sc.fetch.active || sc.Settings.F
 // ExpectRows promises that the next n rows will be fetched, so that they can be locked together.
 func (sc *Scanner) ExpectRows(n int64) { sc.fetch.expected = n }
 
-// fetchBatchRows returns the number of rows that a fetch may lock together.
-func (sc *Scanner) fetchBatchRows() int {
-	return int(max(1, min(sc.fetch.expected, int64(sc.Tx.Locks.BatchSize()))))
+// fetchBatchRows returns the number of rows that a stage may lock together. If it has a plan.Demand, needed is the number of
+// rows that will still be read, or negative if that is unknown.
+func (sc *Scanner) fetchBatchRows(d *plan.Demand, needed int64) int {
+	if d == nil {
+		needed = sc.fetch.expected
+	}
+	return int(max(1, min(needed, int64(sc.Tx.Locks.BatchSize()))))
 }
 
 // locksOnFetch reports whether a scan takes its locks on fetch. A SERIALIZABLE scan that skips no row must search until it
 // holds all locks, before its key ranges enter the read set.
 func (sc *Scanner) locksOnFetch(s *plan.Scan) bool {
 	stage := sc.Settings.FetchLocks
-	if sort := sc.sortBeforeLocks(); sort != nil {
+	if sort, ok := stage.(*plan.Sort); ok {
 		stage = sort.Input
 	}
-	return stage == s && sc.Tx != nil && (s.Lock.SkipsLocked() || !sc.Tx.ValidatesReads())
+	return (stage == s || s.Demand != nil && s.Limit == nil) && sc.Tx != nil && (s.Lock.SkipsLocked() || !sc.Tx.ValidatesReads())
 }
 
 // sortBeforeLocks returns the stage that a scan must perform itself if it takes its locks on fetch, or nil.
-func (sc *Scanner) sortBeforeLocks() *plan.Sort {
+func (sc *Scanner) sortBeforeLocks(s *plan.Scan) *plan.Sort {
+	if s.Demand != nil {
+		return s.Demand.Sort
+	}
 	sort, _ := sc.Settings.FetchLocks.(*plan.Sort)
 	return sort
 }
@@ -53,6 +59,8 @@ type fetchLocker struct {
 	found  operator.Rows // the rows of search, in the order of the result
 	next   lockCandidate // has an empty id after the last one
 	rekeys *rekeyWatch   // nil if no row can be lost to a change of its key
+
+	returned int64
 }
 
 // openFetchLocker starts the search. Reading its first row fixes the state that it sees.
@@ -65,13 +73,15 @@ func (r *lockingScan) openFetchLocker(ctx context.Context) error {
 		if err := f.find(ctx); err != nil {
 			return err
 		}
-		if r.s.Lock.Wait == command.LockWaits && !r.tx.RepeatableRead() {
-			f.rekeys = &rekeyWatch{returned: r.sc.Run.NewBuffer()}
-		}
+	}
+	if (r.objects.Spans != nil || findsKeysIndirectly(r.s.Access)) && !r.s.Lock.SkipsLocked() && !r.tx.RepeatableRead() {
+		f.rekeys = &rekeyWatch{returned: r.sc.Run.NewBuffer()}
 	}
 	r.rows = f
 	r.writeSeq = r.tx.ReadWriteSet().WriteSeq()
-	r.sc.fetch.active = true
+	if r.s.Demand == nil {
+		r.sc.fetch.active = true
+	}
 	if err := f.advance(ctx); err != nil {
 		r.Close()
 		return err
@@ -86,7 +96,7 @@ func (f *fetchLocker) find(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if sort := r.sc.sortBeforeLocks(); sort != nil {
+	if sort := r.sc.sortBeforeLocks(r.s); sort != nil {
 		r.sc.Run.SortedBySource = sort
 		if r.s.Order == nil {
 			found = r.sc.Run.Sort(found, sort.Order, -1)
@@ -123,7 +133,7 @@ func (f *fetchLocker) advance(ctx context.Context) error {
 			return nil
 		}
 		c, err := r.candidate(row)
-		if err != nil || !f.rekeys.hasReturned(c.id) {
+		if err != nil || !f.rekeys.ignores(r, c) {
 			f.next = c
 			return err
 		}
@@ -136,6 +146,7 @@ func (f *fetchLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		row, ok, err := f.scan.result.batch.Next(ctx)
 		switch {
 		case ok || err != nil:
+			f.returned++
 			return row, ok, err
 		case f.next.id != "":
 			err = f.lockBatch(ctx)
@@ -156,7 +167,7 @@ func (f *fetchLocker) lockBatch(ctx context.Context) error {
 	r.result.discard()
 	var list []lockCandidate
 	var bytes int64
-	for f.next.id != "" && len(list) < r.sc.fetchBatchRows() && !fillsLockBatch(r.tx, len(list), bytes) {
+	for f.next.id != "" && len(list) < r.sc.fetchBatchRows(r.s.Demand, r.first-f.returned) && !fillsLockBatch(r.tx, len(list), bytes) {
 		list = append(list, f.next)
 		bytes += operator.RowBytes(f.next.row)
 		if err := f.advance(ctx); err != nil {
@@ -188,6 +199,10 @@ func (sc *Scanner) lockRowsOnFetch(ctx context.Context, locker *rowLocker) (_ op
 	if locker.input, err = sc.Run.Materialize(ctx, locker.input); err != nil {
 		return nil, err
 	}
+	locker.onFetch = true
+	if locker.plan.Demand != nil { // the statement reads all rows that it needs before it returns
+		return locker, nil
+	}
 	for _, t := range locker.plan.Tables {
 		if err := sc.ComputeLazyParams(&t.Scan.Program); err != nil {
 			locker.Close()
@@ -196,6 +211,5 @@ func (sc *Scanner) lockRowsOnFetch(ctx context.Context, locker *rowLocker) (_ op
 	}
 	sc.FreezeLazyParams()
 	sc.fetch.active = true
-	locker.onFetch = true
 	return locker, nil
 }

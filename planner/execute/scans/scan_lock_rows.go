@@ -68,6 +68,9 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	}
 	ctx := sc.Run.Context()
 	needed, err := s.Limit.RowsNeeded(&sc.Env)
+	if err == nil {
+		needed, err = s.Demand.RowsNeeded(&sc.Env, needed)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +86,7 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		return rowByRowLocker{locker}, nil
 	}
 	var kept operator.Rows
-	if sc.Settings.FetchLocks == s {
+	if sc.Settings.FetchLocks == s || s.Demand != nil && needed < 0 && s.SkipsLocked() {
 		kept, err = sc.lockRowsOnFetch(ctx, locker)
 	} else {
 		kept, err = sc.Run.Materialize(ctx, locker)
@@ -208,7 +211,7 @@ func (r *rowLocker) Close() {
 func (r *rowLocker) read(ctx context.Context) error {
 	r.memory.Release()
 	for total := int64(0); !fillsLockBatch(r.sc.Tx, len(r.batch), total) && int64(len(r.batch)) != r.needed; {
-		if r.onFetch && len(r.batch) == r.sc.fetchBatchRows() || r.rowByRow && r.changed == nil && len(r.batch) == 1 {
+		if r.onFetch && len(r.batch) == r.sc.fetchBatchRows(r.plan.Demand, r.needed) || r.rowByRow && r.changed == nil && len(r.batch) == 1 {
 			break
 		}
 		values, ok, err := r.input.Next(ctx)

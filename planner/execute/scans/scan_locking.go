@@ -22,7 +22,8 @@ import (
 )
 
 // lockingScan implements SELECT ... FOR UPDATE and FOR SHARE on one table. It locks the rows of a scan and returns
-// their state under the lock. All the work happens on the first call of Next, except for a cursor (see fetchLocker).
+// their state under the lock. All the work happens on the first call of Next, except for a cursor
+// and a scan with a plan.Demand (see fetchLocker).
 //
 // Objects addressed by key are locked in order, and only as many as a LIMIT needs. Key ranges are searched first
 // and the matching objects are locked. The search is repeated until it finds only locked objects, and then the
@@ -42,7 +43,7 @@ type lockingScan struct {
 	s       *plan.Scan
 	objects plan.ResolvedKeys
 	named   []object.ID         // the objects that the statement addresses by key, even if objects has them as ranges
-	read    command.Read        // also projects the primary key, and the revision if it must be unchanged
+	read    command.Read        // also projects the primary key, and the revision if it must be unchanged or the scan locks on fetch
 	find    []byte              // pushed-down expression for search, without volatile conditions
 	from    *snapshots.Snapshot // the snapshot to search; nil for the latest state
 	width   int
@@ -62,7 +63,7 @@ func (sc *Scanner) openLocking(s *plan.Scan, objects plan.ResolvedKeys, named []
 	p := s.Program.Sent()
 	r.key = len(p.Project)
 	p.Project, r.from = projection.WithKey(p.Project, s.Table), sc.SnapshotOf(s.Table)
-	if r.requiresUnchanged() || sc.searchesTxnSnapshot(s.Table) {
+	if r.requiresUnchanged() || sc.searchesTxnSnapshot(s.Table) || sc.locksOnFetch(s) {
 		c := &catalog.SystemColumns[catalog.RevisionColumn]
 		p.Project = append(p.Project, expr.NewColumn(len(s.Table.Columns)+catalog.RevisionColumn, c.Type, c.Name))
 	}

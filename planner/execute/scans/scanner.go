@@ -158,7 +158,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 		table, objects = sc.inLocalCopy(table, objects)
 	}
 	named := objects.IDs
-	if from != nil || s.Joined != nil || provisional || locks && (s.Order != nil || sc.locksOnFetch(s) && sc.sortBeforeLocks() != nil) {
+	if from != nil || s.Joined != nil || provisional || locks && (s.Order != nil || sc.locksOnFetch(s) && sc.sortBeforeLocks(s) != nil) {
 		objects = sc.idsAsRanges(table, objects)
 	}
 	read := command.Read{
@@ -174,6 +174,11 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 		read.MaxStaleness = sc.Settings.MaxStaleness.Milliseconds()
 	}
 	if locks && len(objects.IDs)+len(objects.Spans) > 0 {
+		if s.Limit != nil || sc.locksOnFetch(s) {
+			if first, err = s.Demand.RowsNeeded(&sc.Env, first); err != nil {
+				return nil, err
+			}
+		}
 		return sc.openLocking(s, objects, named, read, first, examined)
 	}
 	width := s.Columns + len(s.Program.OrderKey)

@@ -112,12 +112,13 @@ type Transaction struct {
 	Schema      SchemaChanges
 	Separations Separations
 
-	observer  func(*plan.Plan) // see ObserveStatements
-	changed   changeCounts
-	messages  uint64                 // see nextMessageKey
-	revision  object.Revision        // see ChooseRevision
-	recording *recording.Transaction // nil if the transaction is not recorded
-	sampled   bool                   // true once a session's transaction has been offered to the sampler
+	observer    func(*plan.Plan) // see ObserveStatements
+	changed     changeCounts
+	messages    uint64                 // see nextMessageKey
+	revision    object.Revision        // see ChooseRevision
+	changesKeys bool                   // see NoteKeyChange
+	recording   *recording.Transaction // nil if the transaction is not recorded
+	sampled     bool                   // true once a session's transaction has been offered to the sampler
 }
 
 // Begin starts a transaction. It sends no requests.
@@ -315,6 +316,10 @@ func (t *Transaction) ChooseRevision() object.Revision {
 	}
 	return t.revision
 }
+
+// NoteKeyChange gives the transaction's rows a chosen revision, by which other cursors tell a row with a new key from most
+// inserted rows.
+func (t *Transaction) NoteKeyChange() { t.changesKeys = t.ChooseRevision() != 0 }
 
 // InheritRevision lets a replay return the values of xmin that the client has seen. The earlier attempt must never commit.
 func (t *Transaction) InheritRevision(earlier *Transaction) { t.revision = earlier.revision }

@@ -149,6 +149,91 @@ func TestFetchFindsRekeyedRows(t *testing.T) {
 	})
 }
 
+func TestFetchFindsRowsRekeyedWithoutWait(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		worker.exec("DELETE FROM job WHERE id > 5; CREATE UNIQUE INDEX ON job (due)")
+		for _, delegation := range []string{"off", "always"} {
+			other.exec("SET ssmr.delegation = " + delegation)
+			for _, query := range []string{"due < 4 ORDER BY due FOR UPDATE", "due IN (0, 1, 2, 3) FOR UPDATE", "due IN (0, 1, 2, 3) ORDER BY due FOR SHARE NOWAIT"} {
+				for _, change := range []string{"UPDATE job SET id = 20, kind = 2 WHERE id = 2", "BEGIN; UPDATE job SET id = 20 WHERE id = 2; COMMIT"} {
+					worker.exec("BEGIN; DECLARE c CURSOR FOR SELECT id FROM job WHERE " + query)
+					other.exec(change)
+					other.exec("INSERT INTO job VALUES (9, 1, 'new', 0)")
+					if got := worker.exec("FETCH ALL c"); got != "1,3,20" {
+						t.Errorf("%s returned %q after %s, want 1,3,20", query, got, change)
+					}
+					worker.exec("UPDATE job SET id = 2 WHERE id = 20; COMMIT; DELETE FROM job WHERE id = 9")
+				}
+			}
+		}
+	})
+}
+
+func TestCurrentOfUnlockedRow(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		const open = "BEGIN; DECLARE c CURSOR FOR SELECT due FROM job WHERE due = 1; FETCH c"
+		for _, write := range []string{"UPDATE job SET kind = 5 WHERE CURRENT OF c", "DELETE FROM job USING kind WHERE CURRENT OF c"} {
+			for _, change := range []string{"UPDATE job SET id = 500 WHERE id = 1; INSERT INTO job VALUES (1, 1, 'new', 0)", "UPDATE job SET id = 500 WHERE id = 1"} {
+				for _, before := range []string{"", "UPDATE job SET kind = 1 WHERE id = 1; "} {
+					worker.exec(open)
+					other.exec(change)
+					worker.want(before+write, "40001")
+					worker.exec("ROLLBACK; DELETE FROM job WHERE id = 1; UPDATE job SET id = 1 WHERE id = 500")
+				}
+			}
+			for _, before := range []string{"", "BEGIN; UPDATE job SET kind = 1 WHERE id = 1; "} {
+				worker.exec(before + open)
+				other.exec("UPDATE job SET kind = 1 WHERE id = 2")
+				worker.exec("UPDATE job SET kind = 2 WHERE CURRENT OF c")
+				worker.want(write+" RETURNING job.id", "1")
+				worker.exec("ROLLBACK")
+			}
+		}
+	})
+}
+
+func TestSubqueryLocksOnlyNeededRows(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		for _, query := range append([]string{"SELECT id FROM job ORDER BY id LIMIT 10 FOR UPDATE SKIP LOCKED"}, queueQueries...) {
+			with := "WITH s (id) AS (" + query + ") "
+			for sql, want := range map[string]int{
+				with + "SELECT id FROM s LIMIT 1":                                        1,
+				with + "SELECT id + 1 FROM s LIMIT 2 OFFSET 1":                           3,
+				with + "SELECT EXISTS (SELECT FROM s)":                                   1,
+				with + "UPDATE job SET kind = 1 WHERE id IN (SELECT id FROM s LIMIT 2)":  2,
+				"SELECT id FROM (" + query + ") s (id) LIMIT 1":                          1,
+				"SELECT WHERE EXISTS (" + query + ")":                                    1,
+				"SELECT FROM kind WHERE EXISTS (SELECT FROM (" + query + ") s OFFSET 1)": 2,
+			} {
+				for _, level := range []string{"READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"} {
+					worker.exec("BEGIN ISOLATION LEVEL " + level + "; " + sql)
+					other.wantLockedJobs(level+": "+sql, want)
+					worker.exec("ROLLBACK")
+				}
+			}
+		}
+		for _, query := range []string{queueQueries[1], queueQueries[5], "SELECT id FROM job ORDER BY due FOR UPDATE SKIP LOCKED"} {
+			next := "BEGIN; WITH s AS (" + query + ") SELECT id FROM s WHERE id % 2 = 0 LIMIT 1"
+			worker.want(next, "2")
+			other.want(next, "4")
+			other.exec("ROLLBACK")
+			worker.exec("ROLLBACK")
+			worker.want("BEGIN; WITH s AS ("+query+") SELECT (SELECT id FROM s LIMIT 1), (SELECT count(*) FROM s)", "1 200")
+			worker.want("WITH s AS ("+query+") SELECT (SELECT count(*) FROM (TABLE s LIMIT n) f) FROM (VALUES (1), (3)) v (n)", "1,3")
+			worker.exec("ROLLBACK")
+		}
+		for sql, want := range map[string]int{
+			"SELECT FROM (SELECT FROM job ORDER BY due FOR UPDATE) s LIMIT 3":                            3,
+			"SELECT FROM (SELECT due FROM job ORDER BY id FOR UPDATE) s ORDER BY due LIMIT 1":            200,
+			"SELECT FROM kind k WHERE EXISTS (SELECT FROM job WHERE kind = k.id FOR UPDATE SKIP LOCKED)": 1,
+		} {
+			worker.exec("BEGIN; " + sql)
+			other.wantLockedJobs(sql, want)
+			worker.exec("ROLLBACK")
+		}
+	})
+}
+
 func TestWorkersShareQueueThroughCursors(t *testing.T) {
 	forEachQueue(t, func(worker, other session) {
 		for _, query := range []string{queueQueries[1], queueQueries[5]} {
