@@ -47,6 +47,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[counters.Request](g, "request for cumulative statistics")
 	formattest.JSON[[]counters.Report](g, "cumulative statistics of a node")
 	g.Constants("sampling methods", formattest.Names{"size": rpc.MethodSampleSize, "page": rpc.MethodSamplePage, "reset": rpc.MethodResetSamples})
+	g.Constants("lease methods", formattest.Names{"table locks": rpc.MethodLockLease})
 	g.Constants("snapshot methods", formattest.Names{"lend": rpc.MethodLendSnapshot})
 	g.Constants("rebalancer methods", formattest.Names{"status": rpc.MethodRebalancing})
 	g.Constants("files of the data directory", formattest.Names{

@@ -107,7 +107,7 @@ func (n *Node) openPlacementPolicies(ctx context.Context) error {
 func (n *Node) openLocks(context.Context) (err error) {
 	n.sql.locks, err = locks.New(locks.Config{
 		Incarnation: n.dir.Identity().Incarnation, Peers: n.peers, Host: n.replicas.host, Oracle: n.view.Cache, Leader: n.view.Oracle, Partitions: n.replicas.client,
-		Terminate: n.clients.EndSession, Logger: n.log.With("part", "advisory locks"),
+		Answers: n.view.Answers, Terminate: n.clients.EndSession, Logger: n.log.With("part", "advisory locks"),
 	})
 	if err == nil {
 		n.life.onClose("advisory locks", func() error { n.sql.locks.Advisory.Close(); return nil })
@@ -171,7 +171,7 @@ func (n *Node) startExecutor(context.Context) error {
 		Trace: tracer, BeginCatalogTxn: func(id object.TransactionID, role object.RoleID) txn.CatalogTxn {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
-		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, TryPolicy: trials.run,
+		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, LockLease: n.sql.locks, TryPolicy: trials.run,
 		Delegations: n.replicas.client.Delegations(), StatisticsPeers: statisticsPeers{n.peers},
 		Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
 	})
@@ -193,6 +193,7 @@ func (n *Node) startExecutor(context.Context) error {
 	n.shareLimitedWork(executor.Limiter())
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
 	n.sql.locks.ServeTables(executor.Transactions().Locks)
+	n.life.run("lease of table locks", n.sql.locks.RenewLease)
 	return nil
 }
 

@@ -182,6 +182,9 @@ var FormerGroups = Feature{14}
 // AllAccents adds catalog.Definition.AllAccents, and the variants of the functions of unaccent that it selects.
 var AllAccents = Feature{14}
 
+// LockLeases makes a claim of table locks wait for the lease of a node that does not respond.
+var LockLeases = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

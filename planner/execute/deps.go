@@ -39,8 +39,10 @@ type Dependencies struct {
 	Await func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	// ClaimTables calls locking.Manager.ClaimTables on all reachable nodes. If it is nil, this is the only node.
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
-	Partitions  txn.Partitions
-	Policies    PlacementPolicies
+	// LockLease is nil if this is the only node.
+	LockLease  tablelocks.Lease
+	Partitions txn.Partitions
+	Policies   PlacementPolicies
 	// Delegations lets statements run on the node that has their rows. If it is nil, they all run on this node.
 	Delegations Delegations
 	// MoveToNode executes MOVE GROUP ... TO NODE; see move.Dependencies. If it is nil, the statement is rejected.

@@ -36,6 +36,12 @@ func (v *View) ObservePeer(node object.NodeID, answered bool) {
 	}
 }
 
+// Answers reports whether a node has answered its latest ping, or has had none.
+func (v *View) Answers(node object.NodeID) bool {
+	_, silent := v.silentSince.Load(node)
+	return !silent
+}
+
 // majoritySilentFor returns for how long most nodes of a Raft group have answered no ping. It lets a node without a replica
 // recognize an outage.
 func (v *View) majoritySilentFor(id object.RaftGroupID) time.Duration {

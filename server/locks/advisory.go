@@ -1,10 +1,12 @@
 // Package locks connects the locks that no partition manages: advisory locks, and the table locks of schema changes. It
-// gives their waiters the sources that package deadlock needs.
+// gives their waiters the sources that package deadlock needs, and keeps the lease of this node's table locks.
 package locks
 
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/coordination/advisory"
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
@@ -41,6 +43,8 @@ type Config struct {
 	Oracle      Oracle
 	Leader      Leader
 	Partitions  Partitions
+	// Answers reports whether a node has answered the latest ping.
+	Answers func(object.NodeID) bool
 	// Terminate ends a session on this node.
 	Terminate func(pid uint32, reason *pgerror.Error)
 	Logger    *slog.Logger
@@ -52,13 +56,16 @@ type Service struct {
 	// the oracle. The caller must close it.
 	Advisory *advisory.Manager
 
-	cfg    Config
-	tables Tables // set by ServeTables
+	cfg     Config
+	tables  Tables      // set by ServeTables
+	serving atomic.Bool // ServeTables has been called
+	grantor grantor
+	lease   lease
 }
 
 // New starts the advisory lock service.
 func New(cfg Config) (_ *Service, err error) {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, grantor: grantor{started: time.Now(), renewed: make(map[object.NodeID]time.Time)}}
 	s.Advisory, err = advisory.New(advisory.Config{
 		Transport: cfg.Peers.Transport, Incarnation: cfg.Incarnation, Nodes: s.lockHolders,
 		Leads: func() (uint64, bool) {

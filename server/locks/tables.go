@@ -16,6 +16,8 @@ import (
 type Tables interface {
 	ClaimTables(tablelocks.Claim) []object.TransactionID
 	TableLocks() []status.Lock
+	Claims() []tablelocks.Claim
+	CopyClaims([]tablelocks.Claim)
 }
 
 // ServeTables starts answering other nodes about this node's table locks. It must be called before ClaimTables.
@@ -30,12 +32,22 @@ func (s *Service) ServeTables(tables Tables) {
 		return tables.ClaimTables(claim), nil
 	})
 	rpc.Provide(s.cfg.Peers, rpc.MethodTableLocks, tables.TableLocks)
+	rpc.Serve(s.cfg.Peers, rpc.MethodLockLease, s.serveLease)
+	s.serving.Store(true)
 }
 
 // ClaimTables announces a table lock request to all nodes, and returns the transactions that hold conflicting locks.
-// A node that does not respond in time is ignored, because it may be down.
+// A node that does not respond counts as a holder until its lease has lapsed.
 func (s *Service) ClaimTables(ctx context.Context, claim tablelocks.Claim) []object.TransactionID {
-	return rpc.CallAll(ctx, s.cfg.Peers, rpc.MethodClaimTables, claim, func() []object.TransactionID { return s.tables.ClaimTables(claim) }, nil)
+	own := func() []object.TransactionID { return s.tables.ClaimTables(claim) }
+	holders, silent := rpc.CallEach(ctx, s.cfg.Peers, rpc.MethodClaimTables, claim, own, nil)
+	if claim.Held || len(claim.Tables) == 0 { // the caller ignores the holders
+		return holders
+	}
+	for _, node := range s.mayHoldLocks(ctx, silent) {
+		holders = append(holders, object.TransactionID{Node: node, Sequence: 1})
+	}
+	return holders
 }
 
 // RecordSchemaWait records that the waiter transaction is waiting for the holders of a table lock or a schema

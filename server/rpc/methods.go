@@ -57,3 +57,6 @@ const MethodGroupWork uint16 = 0x0323
 
 // MethodLimitedWork reports the work that the caller has done for placement groups with a rate limit.
 const MethodLimitedWork uint16 = 0x0324
+
+// MethodLockLease renews the lease of a node's table locks, or asks whether it has lapsed.
+const MethodLockLease uint16 = 0x0325

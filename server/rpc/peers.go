@@ -71,27 +71,36 @@ func Call[Response any](ctx context.Context, p *Peers, node object.NodeID, metho
 // order, without those of the nodes that do not respond within QueryTimeout. Unless visit is nil, CallAll passes it each
 // row in that order, with the row's node.
 func CallAll[Row any](ctx context.Context, p *Peers, method uint16, req any, own func() []Row, visit func(*Row, object.NodeID)) []Row {
+	rows, _ := CallEach(ctx, p, method, req, own, visit)
+	return rows
+}
+
+// CallEach is like CallAll, and also returns the nodes that have not responded.
+func CallEach[Row any](ctx context.Context, p *Peers, method uint16, req any, own func() []Row, visit func(*Row, object.NodeID)) (_ []Row, silent []object.NodeID) {
 	ctx, cancel := context.WithTimeout(ctx, QueryTimeout)
 	defer cancel()
 	nodes := p.Members.Names()
-	lists := make([][]Row, len(nodes))
+	lists, errs := make([][]Row, len(nodes)), make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() {
 			if node == p.Self() {
 				lists[i] = own()
-			} else if rows, err := Call[[]Row](ctx, p, node, method, req); err == nil {
-				lists[i] = rows
+			} else if lists[i], errs[i] = Call[[]Row](ctx, p, node, method, req); errs[i] != nil {
+				lists[i] = nil
 			}
 		})
 	}
 	all.Wait()
-	for i := 0; visit != nil && i < len(nodes); i++ {
-		for k := range lists[i] {
-			visit(&lists[i][k], nodes[i])
+	for i, node := range nodes {
+		if errs[i] != nil {
+			silent = append(silent, node)
+		}
+		for k := 0; visit != nil && k < len(lists[i]); k++ {
+			visit(&lists[i][k], node)
 		}
 	}
-	return slices.Concat(lists...)
+	return slices.Concat(lists...), silent
 }
 
 // Gather is CallAll for a method that the nodes provide with the response type []Row. A node that has not provided the

@@ -40,11 +40,25 @@ type Claim struct {
 	Explicit bool `json:"explicit,omitempty"`
 }
 
-// A claim expires claimLease after it was last received. Its owner resends it every claimRenewInterval.
 const (
-	claimLease         = 4 * time.Second
+	// NodeLease is how long a node relies on its table locks without contact to the cluster. See Lease.
+	NodeLease = 4 * time.Second
+	// SilenceLimit is how long the others honor those locks. It also covers a commit that was in flight, whose row locks the
+	// leaders have revoked by then.
+	SilenceLimit = NodeLease + 2*time.Second
+
+	// A claim expires claimLease after it was last received, which is after the lease of its owner's node has lapsed. Its owner
+	// resends it every claimRenewInterval.
+	claimLease         = SilenceLimit
 	claimRenewInterval = time.Second
 )
+
+// Lease tells a node whether it can have missed a claim, or whether its own claims can have expired.
+type Lease interface {
+	// LeaseNumber returns a number that changes whenever that may have happened. A table lock is valid for as long as the number
+	// from before its request is current. The call waits briefly if the process has just been paused.
+	LeaseNumber() uint64
+}
 
 // AnnounceFunc passes a claim to Locks.Claim on all nodes, and returns all their results.
 type AnnounceFunc func(context.Context, Claim) []object.TransactionID

@@ -6,9 +6,8 @@
 // ones. Of two conflicting requests, at least one therefore finds the other. A Retained keeps the nodes informed until
 // the transaction ends.
 //
-// A node that does not respond is ignored, and a claim expires unless it is renewed. Correctness therefore rests on the
-// partitions, which check range locks and descriptor versions. The affected transactions wait there, or fail with
-// SQLSTATE 40001.
+// A node that does not respond is ignored once its Lease has lapsed, and a claim expires unless it is renewed. The transactions of
+// such a node fail at commit with SQLSTATE 40001. Partitions also check range locks and descriptor versions.
 //
 // Sequences and schemas are locked like tables (see OnObject).
 package tablelocks

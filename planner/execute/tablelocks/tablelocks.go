@@ -309,13 +309,7 @@ func (u *Locks) Claim(c Claim) (holders []object.TransactionID) {
 	defer u.mu.Unlock()
 	now := time.Now()
 	if len(set) > 0 {
-		if old := u.claims[c.By]; old != nil {
-			close(old.superseded)
-		} else if u.claims == nil {
-			u.claims = make(map[object.TransactionID]*receivedClaim)
-		}
-		u.claims[c.By] = &receivedClaim{Claim: c, set: set, until: now.Add(claimLease), superseded: make(chan struct{})}
-		u.claimed.Store(true)
+		u.storeClaim(c, set, now.Add(claimLease))
 	}
 	for by, old := range u.claims {
 		if by == c.By && len(set) == 0 || now.After(old.until) {
@@ -336,6 +330,41 @@ func (u *Locks) Claim(c Claim) (holders []object.TransactionID) {
 		}
 	})
 	return holders
+}
+
+// Claims returns the claims that this node has received.
+func (u *Locks) Claims() (list []Claim) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, c := range u.claims {
+		if time.Now().Before(c.until) {
+			list = append(list, c.Claim)
+		}
+	}
+	return list
+}
+
+// CopyClaims adds those results of another node's Claims that this node has missed. They last only until their next renewal is
+// overdue, because their withdrawal may have overtaken them.
+func (u *Locks) CopyClaims(list []Claim) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	now := time.Now()
+	for _, c := range list {
+		if own := u.claims[c.By]; own == nil || now.After(own.until) {
+			u.storeClaim(c, c.locks(), now.Add(NodeLease))
+		}
+	}
+}
+
+func (u *Locks) storeClaim(c Claim, set lockSet, until time.Time) {
+	if old := u.claims[c.By]; old != nil {
+		close(old.superseded)
+	} else if u.claims == nil {
+		u.claims = make(map[object.TransactionID]*receivedClaim)
+	}
+	u.claims[c.By] = &receivedClaim{Claim: c, set: set, until: until, superseded: make(chan struct{})}
+	u.claimed.Store(true)
 }
 
 func (u *Locks) dropClaim(c *receivedClaim) {

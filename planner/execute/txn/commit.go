@@ -41,6 +41,10 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	}
 	err := t.state.CheckIntact()
 	c := t.newCommitter()
+	// A transaction that has only read has no effect that a table lock could protect, unless its client has asked for one.
+	if err == nil && (t.ChangesSchema() || c.hasWrites() || t.Locks.ClientRelies()) {
+		err = t.tables.Verify()
+	}
 	switch {
 	case err != nil:
 	case t.ChangesSchema():

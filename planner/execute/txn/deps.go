@@ -25,6 +25,7 @@ type Dependencies struct {
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) CatalogTxn
 	Await           func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables     func(context.Context, tablelocks.Claim) []object.TransactionID
+	LockLease       tablelocks.Lease
 	Sampler         *workload.Sampler
 	Trace           workload.Tracer
 	Throttle        *throttle.Throttle

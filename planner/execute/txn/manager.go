@@ -48,7 +48,7 @@ type Manager struct {
 func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager {
 	mgr := &Manager{cfg: cfg, deps: deps, router: router}
 	mgr.Locks = locking.NewManager(locking.Config{RowLocks: cfg.RowLocks}, router, locking.Dependencies{
-		Catalog: deps.Catalog, RefreshCatalog: mgr.RefreshCatalog, Partitions: deps.Partitions, Await: deps.Await, ClaimTables: deps.ClaimTables,
+		Catalog: deps.Catalog, RefreshCatalog: mgr.RefreshCatalog, Partitions: deps.Partitions, Await: deps.Await, ClaimTables: deps.ClaimTables, Lease: deps.LockLease,
 	})
 	mgr.Snapshots = snapshots.NewManager(cfg.SnapshotAge, router, deps.Catalog, deps.Partitions)
 	mgr.deferred = deferred.Node{NewBackoff: router.NewBackoff, RefreshCatalog: mgr.RefreshCatalog}

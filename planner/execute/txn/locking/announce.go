@@ -17,6 +17,12 @@ func (mgr *Manager) ClaimTables(c tablelocks.Claim) []object.TransactionID {
 	return mgr.tableLocks.Claim(c)
 }
 
+// Claims calls tablelocks.Locks.Claims.
+func (mgr *Manager) Claims() []tablelocks.Claim { return mgr.tableLocks.Claims() }
+
+// CopyClaims calls tablelocks.Locks.CopyClaims.
+func (mgr *Manager) CopyClaims(list []tablelocks.Claim) { mgr.tableLocks.CopyClaims(list) }
+
 // announceClaim calls ClaimTables on all nodes. A node refreshes its catalog before it withdraws a claim.
 func (mgr *Manager) announceClaim(ctx context.Context, c tablelocks.Claim) []object.TransactionID {
 	if mgr.deps.ClaimTables == nil {

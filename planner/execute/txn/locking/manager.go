@@ -12,7 +12,8 @@
 //	parts, err = rows.AttachGrants(ctx, parts) // at commit
 //
 // A leader can lose its locks. Each answer therefore has a lock grant, which stays the same for as long as the transaction's
-// locks on that leader last. If a grant changes, or a partition rejects it at commit, the transaction fails with 40001.
+// locks on that leader last. If a grant changes, or a partition rejects it at commit, the transaction fails with 40001. So it
+// does if the node's lease on its table locks has lapsed.
 //
 // A nil *Tables stands for a statement outside a transaction. The functions that accept it say so. Rows and Tables must be
 // used by one goroutine.
@@ -43,6 +44,7 @@ type Dependencies struct {
 	Partitions     Partitions
 	Await          func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables    func(context.Context, tablelocks.Claim) []object.TransactionID
+	Lease          tablelocks.Lease
 }
 
 // Partitions sends lock requests to partition leaders.
