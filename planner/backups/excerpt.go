@@ -25,7 +25,8 @@ import (
 const excerptIDBytes = 64
 
 // excerpt holds the rows of one placement group in memory and in a temporary file. It can also hold the rows that they reference,
-// directly or not. Call includeReferences if those are needed, then add for all rows of the parts, and then resolveReferences.
+// directly or not. Call includeReferences if those are needed, then add for all rows of the parts, then
+// checkParentless, and then resolveReferences.
 type excerpt struct {
 	group    *group
 	settings *stmt.Settings
@@ -52,6 +53,7 @@ type excerptPart struct {
 	// whole means that any row of the table may be referenced, so that all are kept.
 	whole bool
 
+	otherParents       []otherParent
 	outgoing, incoming []*excerptLink
 	hasNewKeys         bool // excerpt.keys has grown for this table since its rows were last searched
 }
@@ -86,8 +88,8 @@ func (excerptCodec) Decode(d *queue.Decoder) excerptRecord {
 	return excerptRecord{object.PartitionID(d.Int()), object.ID(d.Text()), d.Text()}
 }
 
-// newExcerpt returns an empty excerpt that has a part for each table of g. The caller must close it.
-func (e *Engine) newExcerpt(ctx context.Context, g *group, settings *stmt.Settings) *excerpt {
+// newExcerpt returns an empty excerpt that has a part for each table of g. The caller must close it, even after an error.
+func (e *Engine) newExcerpt(ctx context.Context, g *group, settings *stmt.Settings) (*excerpt, error) {
 	x := &excerpt{
 		group: g, settings: settings, store: queue.NewStore(settings.Memory, settings.Disk, settings.WorkMemBytes()), held: memory.Reservation{Account: settings.Memory},
 		parts: make(map[object.OID]*excerptPart), keys: make(map[object.ID]bool), referenced: make(map[object.ID]bool),
@@ -97,7 +99,7 @@ func (e *Engine) newExcerpt(ctx context.Context, g *group, settings *stmt.Settin
 	for _, t := range g.tables {
 		x.addPart(t.OID, t).inGroup = g.span(t)
 	}
-	return x
+	return x, x.findOtherParents()
 }
 
 func (x *excerpt) close() {
@@ -178,7 +180,7 @@ func (x *excerpt) addLinks(t *catalog.Table) error {
 
 // span returns a key range of the part's stored table that has all of its records.
 func (p *excerptPart) span() command.Span {
-	if p.whole || p.index != nil {
+	if p.whole || p.index != nil || p.otherParents != nil {
 		return command.TableSpan(p.stored.ID)
 	}
 	return p.inGroup
@@ -199,10 +201,11 @@ func (x *excerpt) add(ctx context.Context, part *excerptPart, row []datum.Datum,
 		return err
 	}
 	record := excerptRecord{partition: p}
-	switch inGroup := part.inGroup.Has(id); {
-	case !inGroup && !part.whole:
-		return nil
-	case !inGroup:
+	switch {
+	case !part.inGroup.Has(id):
+		if err := x.noteIfParentless(ctx, part, row); err != nil || !part.whole {
+			return err
+		}
 		record.outside = id
 	case part.index == nil:
 		x.groupRows++
@@ -275,11 +278,7 @@ func (x *excerpt) includeIfReferenced(ctx context.Context, part *excerptPart, r 
 		return err
 	}
 	for _, link := range part.incoming {
-		value := scans.ForeignKeyValue{FromParent: true}
-		for _, c := range link.Key.ParentColumns {
-			value.Values = append(value.Values, row[c])
-		}
-		key, err := link.ID(value)
+		key, err := referencedKey(link.ParentKeyResolver, row)
 		if err != nil {
 			return err
 		}
@@ -293,6 +292,15 @@ func (x *excerpt) includeIfReferenced(ctx context.Context, part *excerptPart, r 
 		return x.noteReferences(ctx, part, row, false)
 	}
 	return nil
+}
+
+// referencedKey returns the result of resolver.ID for the references to a parent's row.
+func referencedKey(resolver *scans.ParentKeyResolver, parent []datum.Datum) (object.ID, error) {
+	value := scans.ForeignKeyValue{FromParent: true}
+	for _, c := range resolver.Key.ParentColumns {
+		value.Values = append(value.Values, parent[c])
+	}
+	return resolver.ID(value)
 }
 
 func (x *excerpt) includes(r excerptRecord) bool { return r.outside == "" || x.referenced[r.outside] }

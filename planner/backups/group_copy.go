@@ -20,8 +20,11 @@ func (b *backupRun) writeGroup(ctx context.Context, w *backup.Writer, img *image
 	if err != nil {
 		return err
 	}
-	x := b.newExcerpt(ctx, g, b.session.Settings)
+	x, err := b.newExcerpt(ctx, g, b.session.Settings)
 	defer x.close()
+	if err != nil {
+		return err
+	}
 	if err := x.includeReferences(); err != nil {
 		return err
 	}
@@ -40,6 +43,9 @@ func (b *backupRun) writeGroup(ctx context.Context, w *backup.Writer, img *image
 	}
 	if x.groupRows == 0 {
 		return g.errNoRows("to back up")
+	}
+	if err := x.checkParentless(ctx); err != nil {
+		return err
 	}
 	if err := x.resolveReferences(ctx); err != nil {
 		return err
@@ -168,7 +174,7 @@ func (r *restoreRun) fillExcerpt(ctx context.Context) error {
 	if x.groupRows == 0 {
 		return x.group.errNoRows(r.describeSource())
 	}
-	return nil
+	return x.checkParentless(ctx)
 }
 
 // addChangedRows moves the rows of r.versions to the excerpt.
@@ -195,7 +201,9 @@ func (r *restoreRun) reduceToGroup(ctx context.Context, req *GroupRequest) error
 	if err != nil {
 		return err
 	}
-	r.excerpt = r.newExcerpt(ctx, g, r.session.Settings)
+	if r.excerpt, err = r.newExcerpt(ctx, g, r.session.Settings); err != nil {
+		return err
+	}
 	if err := r.excerpt.includeReferences(); err != nil {
 		return err
 	}

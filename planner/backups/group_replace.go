@@ -51,7 +51,9 @@ func (r *restoreRun) readGroup(ctx context.Context, req *GroupRequest) error {
 	if err != nil {
 		return err
 	}
-	r.excerpt = r.newExcerpt(ctx, restored, r.session.Settings)
+	if r.excerpt, err = r.newExcerpt(ctx, restored, r.session.Settings); err != nil {
+		return err
+	}
 	if err := (&replacement{restoreRun: r}).resolve(ctx, req); err != nil { // reject a changed schema early
 		return err
 	}

@@ -505,3 +505,31 @@ func testRestoreGroupWithNameOfHiddenColumn(t *testing.T) {
 	s.want("SELECT _group_1 FROM note WHERE firm = 1", "2")
 	s.wantConsistent("note")
 }
+
+func TestGroupWithParentlessRows(t *testing.T) { testcluster.Run(t, testGroupWithParentlessRows) }
+
+// A document is in a project or in a folder, but its table can follow only one of them.
+func testGroupWithParentlessRows(t *testing.T) {
+	f := startFirms(t)
+	f.exec(`CREATE TABLE folder (id int PRIMARY KEY, firm int NOT NULL REFERENCES firm) WITH ('placement.follow' = 'folder_firm_fkey');
+		CREATE TABLE doc (id int PRIMARY KEY, project int REFERENCES project, folder bigint REFERENCES folder)
+			WITH ('placement.follow' = 'doc_project_fkey');
+		INSERT INTO folder VALUES (1, 1), (2, 2), (3, 3);
+		INSERT INTO doc VALUES (1, 10, NULL), (2, NULL, 1), (3, NULL, NULL), (4, 20, NULL), (5, 30, 2), (6, 20, 2);
+		UPDATE doc SET project = NULL, folder = 3 WHERE id = 4; -- stays in the placement group of firm 2
+		UPDATE doc SET project = NULL WHERE id = 6`)
+	f.exec("BACKUP TO " + f.url)
+	backupSQL := func(id int) string {
+		return fmt.Sprintf("BACKUP GROUP firm WHERE id = %d TO 'file://%s'", id, t.TempDir())
+	}
+	for _, id := range []int{1, 3} {
+		f.wantError(backupSQL(id), "0A000", "lacks some rows")
+		f.wantError(fmt.Sprintf("RESTORE GROUP firm WHERE id = %d AS copy FROM %s", id, f.url), "0A000", "lacks some rows")
+	}
+	f.exec("UPDATE doc SET project = 11, folder = NULL WHERE id = 2; DELETE FROM doc WHERE id = 6")
+	f.wantError(f.restoreSQL(1), "0A000", "lacks some rows")
+	f.exec(backupSQL(1))
+	f.exec(backupSQL(2))
+	f.exec(f.restoreSQL(2))
+	f.want("SELECT array_agg(id ORDER BY id)::text FROM doc", "{1,2,3,4,5,6}")
+}
