@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -76,7 +77,7 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 		if !strict {
 			expiry = b.expiry(d.Sequence)
 		}
-		if b.N < count || !began.Before(expiry) {
+		if b.N < count || elapsed.Reached(began, expiry) {
 			if stale, err = c.fillBlock(ctx, d, b, count, strict); err != nil || stale {
 				return stale, err
 			}

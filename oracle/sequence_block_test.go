@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/elapsed/elapsedtest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -60,6 +61,18 @@ func (s *sequenceNodes) wantNext(c *Cache, want int64) {
 	if got := s.draw(c, 1); got != want {
 		s.t.Fatalf("got the value %d, want %d", got, want)
 	}
+}
+
+func TestSequenceBlockExpiresDuringSuspension(t *testing.T) {
+	s := startSequenceNodes(t, false)
+	s.draw(s.a, 100)
+	later, b := s.draw(s.b, 1), s.a.sequences.block(s.id)
+	if err := b.lock(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	b.asked = elapsedtest.AfterSuspension(t, b.asked, -sequenceLease)
+	b.unlock()
+	s.wantNext(s.a, later+1)
 }
 
 func TestSequenceBlocksExpire(t *testing.T) { bubble.Test(t, testSequenceBlocksExpire) }

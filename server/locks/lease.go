@@ -8,6 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
@@ -150,18 +151,15 @@ func (l *lease) state() (lapses uint64, held, needsRenewal bool) {
 	defer l.mu.Unlock()
 	now := time.Now()
 	l.expire(now)
-	return l.lapses, !l.until.IsZero(), hasPassed(now, l.attempted.Add(tablelocks.NodeLease))
+	return l.lapses, !l.until.IsZero(), elapsed.Reached(now, l.attempted.Add(tablelocks.NodeLease))
 }
 
 func (l *lease) expire(now time.Time) {
-	if !l.until.IsZero() && hasPassed(now, l.until) {
+	if !l.until.IsZero() && elapsed.Reached(now, l.until) {
 		l.until = time.Time{}
 		l.lapses++
 	}
 }
-
-// hasPassed also asks the wall clock, because the monotonic clock stops while a machine is suspended.
-func hasPassed(now, t time.Time) bool { return !now.Before(t) || !now.Round(0).Before(t) }
 
 // RenewLease keeps this node's lease until ctx ends. ServeTables must have been called.
 func (s *Service) RenewLease(ctx context.Context) {

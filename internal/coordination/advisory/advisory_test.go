@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
+	"github.com/ssmr/ssmr/internal/lib/elapsed/elapsedtest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -281,6 +282,13 @@ func testLockLimit(t *testing.T) {
 // TestSuspendedNode simulates a node whose process is suspended for longer than the lease. Another session could have
 // acquired and released the lock meanwhile, so the node must treat the lock as lost and terminate its session.
 func TestSuspendedNode(t *testing.T) {
+	t.Run("process", func(t *testing.T) { testSuspendedNode(t, time.Time.Add) })
+	t.Run("machine", func(t *testing.T) {
+		testSuspendedNode(t, func(at time.Time, d time.Duration) time.Time { return elapsedtest.AfterSuspension(t, at, d) })
+	})
+}
+
+func testSuspendedNode(t *testing.T, shift func(time.Time, time.Duration) time.Time) {
 	for _, first := range []string{"commit", "report", "lock"} {
 		t.Run(first, func(t *testing.T) {
 			c := startCluster(t, time.Hour, "a", "b")
@@ -290,7 +298,7 @@ func TestSuspendedNode(t *testing.T) {
 				t.Fatal(err)
 			}
 			l.mu.Lock()
-			l.lastContact = l.lastContact.Add(-l.cfg.Lease)
+			l.lastContact = shift(l.lastContact, -l.cfg.Lease)
 			l.mu.Unlock()
 			switch first {
 			case "report":

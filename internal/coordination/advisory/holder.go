@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -123,7 +124,7 @@ func (h *Holder) checkDeadlock(ctx context.Context, waits []deadlock.Wait) error
 func (h *Holder) LocksIntact() bool {
 	l := h.locks
 	l.mu.Lock()
-	silent := time.Since(l.lastContact) >= l.cfg.nodeLease()
+	silent := elapsed.Since(l.lastContact) >= l.cfg.nodeLease()
 	l.mu.Unlock()
 	if silent {
 		l.sendReport()

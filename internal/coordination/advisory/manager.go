@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -225,7 +226,7 @@ func (l *Manager) sendReport() {
 		for _, id := range lost {
 			l.terminateHolder(l.holders[id])
 		}
-	} else if l.ctx.Err() == nil && time.Since(l.lastContact) >= l.cfg.nodeLease() {
+	} else if l.ctx.Err() == nil && elapsed.Since(l.lastContact) >= l.cfg.nodeLease() {
 		for _, h := range l.holders {
 			l.terminateHolder(h)
 		}
@@ -239,7 +240,7 @@ func (l *Manager) sendReport() {
 // recordContact terminates all local sessions that hold locks. Their lease has expired, so the leader may have
 // granted their locks to other sessions during the gap, even if the locks are free again now.
 func (l *Manager) recordContact(asked time.Time) {
-	if time.Since(l.lastContact) >= l.cfg.Lease {
+	if elapsed.Since(l.lastContact) >= l.cfg.Lease {
 		for _, h := range l.holders {
 			l.terminateHolder(h)
 		}
