@@ -145,6 +145,8 @@ type Limits struct {
 	ReferenceBytes int64
 	// LocationCacheBytes is the size of the node's cache of object locations.
 	LocationCacheBytes int64
+	// CatalogBytes is the memory budget of the catalog while this node leads the oracle. 0 means half of Memory.
+	CatalogBytes int64
 	// SnapshotAge is how long a transaction or cursor may use its snapshot.
 	SnapshotAge time.Duration
 	// ChangeLogBytes and ChangeLogAge limit the changes that the cluster retains while this node leads the oracle.

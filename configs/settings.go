@@ -117,6 +117,8 @@ var sections = []section{
 			sizeValue(func(c *Config) *int64 { return &c.Limits.TransferBytes }, 1<<20, 64<<30)},
 		{"limits.location-cache", "64MiB", "size of this node's cache of object locations",
 			sizeValue(func(c *Config) *int64 { return &c.Limits.LocationCacheBytes }, 1<<20, 64<<30)},
+		{"limits.catalog", "auto", "memory that each node may need for the definitions of all tables and other objects; auto is half of limits.memory; the value of the oracle's leader applies",
+			autoSizeValue(func(c *Config) *int64 { return &c.Limits.CatalogBytes }, 1<<20, 1<<40)},
 		{"limits.snapshot-age", "4h", "how long a transaction or cursor may use its snapshot; an open snapshot keeps old data on disk",
 			durationValue(func(c *Config) *time.Duration { return &c.Limits.SnapshotAge }, time.Second, 720*time.Hour)},
 		{"limits.change-log", "8GiB", "size of the changes that the cluster retains for replication slots and the archive, but at most a quarter of the free space of the fullest node; the value of the oracle's leader applies",

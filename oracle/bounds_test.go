@@ -2,6 +2,7 @@ package oracle
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -17,6 +18,15 @@ func wantLimit(t *testing.T, what string, err error) {
 	t.Helper()
 	if e := pgerror.As(err); e == nil || e.Code != pgerror.ProgramLimitExceeded {
 		t.Errorf("%s: %v", what, err)
+	}
+}
+
+// wantTooLarge also checks that the error tells the executor to use a transaction.
+func wantTooLarge(t *testing.T, what string, err error) {
+	t.Helper()
+	wantLimit(t, what, err)
+	if !errors.Is(err, catalog.ErrNeedsTransaction) {
+		t.Errorf("%s: %v does not match ErrNeedsTransaction", what, err)
 	}
 }
 
@@ -44,8 +54,8 @@ func testLargeSchemaChangesAreRejected(t *testing.T) {
 		entries.Set = append(entries.Set, e)
 	}
 	_, _, err := o.cache.CreateTable(o.ctx(), child)
-	wantLimit(t, "foreign keys to large tables", err)
-	wantLimit(t, "large entries", o.cache.ChangeEntries(o.ctx(), entries))
+	wantTooLarge(t, "foreign keys to large tables", err)
+	wantTooLarge(t, "large entries", o.cache.ChangeEntries(o.ctx(), entries))
 
 	child.Table.ForeignKeys, entries.Set = child.Table.ForeignKeys[:2], entries.Set[:2]
 	if _, _, err = o.cache.CreateTable(o.ctx(), child); err != nil {
@@ -97,8 +107,8 @@ func testTooManySequencesAreRejected(t *testing.T) {
 		}
 		refs = append(refs, catalog.TableRef{ID: table.ID, Version: table.Version})
 	}
-	wantLimit(t, "restart", o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: refs, RestartIdentity: true}))
-	wantLimit(t, "drop", o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: refs}))
+	wantTooLarge(t, "restart", o.cache.TruncateTables(o.ctx(), catalog.TruncateRequest{Tables: refs, RestartIdentity: true}))
+	wantTooLarge(t, "drop", o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: refs}))
 	if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: refs[1:]}); err != nil {
 		t.Error(err)
 	}

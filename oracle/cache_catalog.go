@@ -124,6 +124,7 @@ var ErrRolledBack = errors.New("the oracle has lost changes of the catalog that 
 // committing transactions that change the catalog.
 func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 	for {
+		c.shareLocalCatalog()
 		has := c.Catalog().Version
 		req := binary.AppendUvarint(nil, has)
 		if noWait {
@@ -134,6 +135,16 @@ func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 			return err
 		}
 		if bytes.Equal(b, askAgain) {
+			continue
+		}
+		if b[0] == streamMark {
+			version, _ := binary.Uvarint(b[1:])
+			if version < has {
+				return ErrRolledBack
+			}
+			if c.awaitVersion(ctx, version) {
+				return nil
+			}
 			continue
 		}
 		d, err := state.DecodeDelta(b)
@@ -148,10 +159,50 @@ func (c *Cache) fetchCatalog(ctx context.Context, noWait bool) error {
 	}
 }
 
+// awaitVersion reports whether the update stream delivers a catalog version within longPollTimeout.
+func (c *Cache) awaitVersion(ctx context.Context, version uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, longPollTimeout)
+	defer cancel()
+	for ctx.Err() == nil {
+		changed := c.Changed()
+		if c.Catalog().Version >= version {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// shareLocalCatalog installs the catalog of this node's replica if that leads, which saves decoding and keeping a second copy. The
+// update stream would deliver the same catalog.
+//
+// The cache must be empty, or have a catalog of that replica. Plans and transactions compare descriptors by identity, so a switch
+// from another copy would make every table seem changed.
+func (c *Cache) shareLocalCatalog() {
+	local := c.client.Local()
+	if local == nil || !local.group.Role().Leading {
+		return
+	}
+	old, next := c.Catalog(), local.machine.Snapshot()
+	if next.Version <= old.Version || old.Version != 0 && local.machine.OldSnapshot(old.Version) != old {
+		return
+	}
+	c.snapshotMu.Lock()
+	defer c.snapshotMu.Unlock()
+	if now := c.Catalog(); now.Version < next.Version {
+		c.snapshot.Store(next)
+		c.catalogChanged.Wake()
+	}
+}
+
 // applyCatalogDelta applies a delta to the node's catalog snapshot. It ignores a delta that is not newer.
 // It returns errCatalogGap if the delta is based on a different version; the next subscription then delivers the
-// full catalog.
+// missing changes.
 func (c *Cache) applyCatalogDelta(d *state.CatalogDelta) error {
+	c.shareLocalCatalog()
 	c.snapshotMu.Lock()
 	defer c.snapshotMu.Unlock()
 	old := c.snapshot.Load()
@@ -312,7 +363,7 @@ func (c *Cache) Move(ctx context.Context, request catalog.MoveRequest) ([]catalo
 // unreachable, the moves run to completion.
 func (c *Cache) cancelMoves(ctx context.Context, request *catalog.MoveRequest) {
 	snap := c.Catalog()
-	groups := slices.DeleteFunc(slices.Clone(request.IDs), func(id object.ID) bool { return snap.Groups[id.Table()] == nil })
+	groups := slices.DeleteFunc(slices.Clone(request.IDs), func(id object.ID) bool { return snap.Groups.Get(id.Table()) == nil })
 	if len(groups) == 0 {
 		return
 	}

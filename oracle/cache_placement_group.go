@@ -13,7 +13,7 @@ import (
 func (c *Cache) directoryID(id object.ID) object.ID {
 	snap := c.Catalog()
 	if groups := c.catalogTxns.groupedTables.Load(); groups != nil && snap.Tables.Get(id.Table()) == nil {
-		if t := (*groups)[id.Table()]; t != nil {
+		if t := groups.Get(id.Table()); t != nil {
 			return t.DirectoryID(id)
 		}
 	}
@@ -22,7 +22,7 @@ func (c *Cache) directoryID(id object.ID) object.ID {
 
 // hasPlacementGroups reports whether any table uses placement groups.
 func (c *Cache) hasPlacementGroups() bool {
-	return c.Catalog().Groups != nil || c.catalogTxns.groupedTables.Load() != nil
+	return c.Catalog().Groups.Len() > 0 || c.catalogTxns.groupedTables.Load() != nil
 }
 
 // directoryIDs returns the distinct directory ids for the given object ids. entries[of[i]] locates ids[i]. If no

@@ -25,6 +25,90 @@ func (o *oracleUnderTest) newRole(name string) *catalog.Role {
 	return r
 }
 
+// setBudget starts a new leader with another ServiceConfig.CatalogBytes.
+func (o *oracleUnderTest) setBudget(bytes int64) {
+	o.budget = bytes
+	o.changeLeader()
+}
+
+// fill calls add until it fails with the given SQLSTATE, and returns the number of calls that have succeeded.
+func fill(t *testing.T, code string, add func(i int) error) int {
+	t.Helper()
+	const limit = 1000
+	for i := range limit {
+		if err := add(i); sqlState(err) == code {
+			return i
+		} else if err != nil {
+			t.Fatalf("object %d: %v, want %s", i, err, code)
+		}
+	}
+	t.Fatalf("%d objects were accepted, want %s", limit, code)
+	return 0
+}
+
+// A full catalog rejects new objects of all owners, except for a bounded amount of temporary ones. It can still shrink.
+func TestCatalogBudget(t *testing.T) { bubble.Test(t, testCatalogBudget) }
+
+func testCatalogBudget(t *testing.T) {
+	o := startOracle(t)
+	ctx, empty := o.ctx(), o.service.CatalogUsage().Bytes
+	const budget = 512 << 10
+	o.setBudget(budget)
+	create := func(schema object.OID) func(int) error {
+		return func(i int) error {
+			spec := tableSpec(fmt.Sprint("t", i), true)
+			spec.Table.Schema = schema
+			_, _, err := o.cache.CreateTable(ctx, spec)
+			return err
+		}
+	}
+	fill(t, pgerror.ProgramLimitExceeded, create(catalog.PublicSchema))
+	used := o.service.CatalogUsage().Bytes
+	if used < budget*98/100 || used > budget*101/100 {
+		t.Errorf("the full catalog has %d bytes, want about %d", used, budget)
+	}
+
+	o.lost = func(o *oracleUnderTest) { o.group.restart() }
+	o.setBudget(budget / 2)
+	if now := o.service.CatalogUsage().Bytes; now != used {
+		t.Errorf("the catalog has %d bytes after a restart, want %d", now, used)
+	}
+	wantLimit(t, "a schema", o.cache.ChangeSchema(ctx, catalog.SchemaChange{Schema: catalog.Schema{Name: "s"}}))
+	wantLimit(t, "a role", o.cache.ChangeRoles(ctx, catalog.RoleChange{Set: []catalog.Role{{Name: "r"}}}))
+
+	d, temporary := o.newCatalogTxn(1), catalog.Schema{Name: catalog.TemporaryPrefix + "1"}
+	if err := d.ChangeSchema(ctx, catalog.SchemaChange{Schema: temporary}); err != nil {
+		t.Fatal(err)
+	}
+	spec := tableSpec("first", true)
+	spec.Table.Schema = d.Catalog().Schema(temporary.Name).ID
+	if _, _, err := d.CreateTable(ctx, spec); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Prepare(ctx, true); err != nil {
+		t.Fatalf("the first temporary table: %v", err)
+	}
+	if n := fill(t, pgerror.ProgramLimitExceeded, create(spec.Table.Schema)); n == 0 || n > 10 {
+		t.Errorf("%d more temporary tables were accepted, want a few", n)
+	}
+
+	d = o.newCatalogTxn(2)
+	if err := d.TruncateTables(ctx, catalog.TruncateRequest{Tables: allTables(d.Catalog())}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := d.Prepare(ctx, true); err != nil {
+		t.Fatalf("truncating the tables: %v", err)
+	}
+	schema := o.cache.Catalog().Schema(temporary.Name)
+	drop := catalog.DropRequest{Tables: allTables(o.cache.Catalog()), Schemas: []catalog.SchemaRef{{ID: schema.ID, Version: schema.Version}}}
+	if err := o.cache.Drop(ctx, drop); err != nil {
+		t.Fatal(err)
+	}
+	if now := o.service.CatalogUsage().Bytes; now != empty {
+		t.Errorf("the emptied catalog has %d bytes, want %d", now, empty)
+	}
+}
+
 // A role that has exhausted its catalog quota does not prevent other roles from creating objects.
 func TestPerRoleCatalogQuota(t *testing.T) { bubble.Test(t, testPerRoleCatalogQuota) }
 
@@ -32,6 +116,8 @@ func testPerRoleCatalogQuota(t *testing.T) {
 	o := startOracle(t)
 	ctx := o.ctx()
 	greedy, honest := o.newRole("greedy"), o.newRole("honest")
+	const budget = 10 << 20
+	o.setBudget(budget)
 	table := func(role *catalog.Role, i int) error {
 		spec := tableSpec(fmt.Sprint(role.Name, i), true)
 		spec.Owner = role.ID
@@ -45,21 +131,22 @@ func testPerRoleCatalogQuota(t *testing.T) {
 		set := catalog.SettingChange{Setting: catalog.Setting{Role: role.ID, Name: fmt.Sprint("a.b", i), Value: "x"}}
 		return o.cache.ChangeRoles(ctx, catalog.RoleChange{Settings: []catalog.SettingChange{set}})
 	}
-	for what, c := range map[string]struct {
-		take    func(role *catalog.Role, i int) error
-		maximum int
-	}{
-		"tables": {table, state.MaxTables / 100}, "schemas": {schema, state.MaxSchemas / 100}, "settings": {setting, catalog.MaxSettings/100 - 1}, // the quota itself is one setting
-	} {
-		for i := range c.maximum {
-			if err := c.take(greedy, i); err != nil {
-				t.Fatalf("%s %d: %v", what, i, err)
-			}
+	for i := range catalog.MaxSettings/100 - 1 { // the quota itself is one setting
+		if err := setting(greedy, i); err != nil {
+			t.Fatalf("setting %d: %v", i, err)
 		}
-		if err := c.take(greedy, c.maximum); sqlState(err) != pgerror.ConfigurationLimitExceeded {
+	}
+	before := o.service.CatalogUsage().Bytes
+	objects := fill(t, pgerror.ConfigurationLimitExceeded, func(i int) error { return table(greedy, i) })
+	objects += fill(t, pgerror.ConfigurationLimitExceeded, func(i int) error { return schema(greedy, i) })
+	if used := o.service.CatalogUsage().Bytes - before; used < budget/100*9/10 || used > budget/100*101/100 {
+		t.Errorf("the role has got %d objects with %d bytes, want a hundredth of %d", objects, used, budget)
+	}
+	for what, take := range map[string]func(*catalog.Role, int) error{"tables": table, "schemas": schema, "settings": setting} {
+		if err := take(greedy, catalog.MaxSettings); sqlState(err) != pgerror.ConfigurationLimitExceeded {
 			t.Errorf("%s over the quota: %v, want 53400", what, err)
 		}
-		if err := c.take(honest, 0); err != nil {
+		if err := take(honest, 0); err != nil {
 			t.Errorf("%s by another role: %v", what, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/oracle/state"
 )
 
@@ -38,7 +39,7 @@ type CatalogTxn struct {
 	claimed       atomic.Bool // the oracle has recorded a claim for this transaction
 	expired       atomic.Bool // the oracle has aborted the transaction after a timeout
 	names         map[catalog.QualifiedName]bool
-	createdTables []object.TableID // ids of all new tables, placement groups and grouped index tables, even if dropped since
+	createdTables map[object.TableID]bool // ids of all new tables, placement groups and grouped index tables, even if dropped since
 	// ownTables has the latest descriptors of the tables that this transaction holds exclusively.
 	ownTables map[object.TableID]*catalog.Table
 	// next and end delimit the OIDs and versions that the transaction has claimed but not used yet. The changes
@@ -51,12 +52,16 @@ type CatalogTxn struct {
 	sequences map[object.OID]catalog.SequencePosition // see ownSequence
 	continued []continuedSequence
 	decision  object.TableID
-	fences    []*catalog.Table // see TakeFences
+	fences    []*catalog.Table         // see TakeFences
+	pieces    []*state.PreparedChanges // the pieces that the oracle has from the last attempt to prepare
 }
 
 // BeginCatalogTxn starts a catalog transaction for the given transaction and role. It does not contact the oracle.
 func (c *Cache) BeginCatalogTxn(id object.TransactionID, role object.RoleID) *CatalogTxn {
-	return &CatalogTxn{c: c, id: id, role: role, names: make(map[catalog.QualifiedName]bool), ownTables: make(map[object.TableID]*catalog.Table)}
+	return &CatalogTxn{
+		c: c, id: id, role: role, names: make(map[catalog.QualifiedName]bool),
+		createdTables: make(map[object.TableID]bool), ownTables: make(map[object.TableID]*catalog.Table),
+	}
 }
 
 // Catalog returns the node's latest catalog with the transaction's changes applied.
@@ -73,11 +78,8 @@ func (d *CatalogTxn) Own(id object.TableID) *catalog.Table {
 	return d.ownTables[id]
 }
 
-// Bytes returns the approximate memory used by the changes.
+// Bytes returns the approximate memory used by the changes. The caller must limit it.
 func (d *CatalogTxn) Bytes() int64 { return d.bytes }
-
-// maxCatalogTxnBytes limits the memory used by one transaction's catalog changes.
-const maxCatalogTxnBytes = 64 << 20
 
 // stepBytes is the approximate memory used by a step, excluding its command.
 const stepBytes = 4 << 10
@@ -184,8 +186,8 @@ func (d *CatalogTxn) setSnapshot(next *catalog.Snapshot) {
 		}
 		d.c.catalogTxns.addGroupedTable(t)
 		for _, entries := range t.EntryTablesInGroups() {
-			if d.published.GroupedEntries[entries.ID] == nil && !slices.Contains(d.createdTables, entries.ID) {
-				d.createdTables = append(d.createdTables, entries.ID)
+			if d.published.GroupedEntries.Get(entries.ID) == nil && !d.createdTables[entries.ID] {
+				d.createdTables[entries.ID] = true
 				d.c.catalogTxns.addGroupedTable(entries)
 			}
 		}
@@ -203,10 +205,6 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 		now, err := d.current()
 		if err != nil {
 			return nil, err
-		}
-		if d.bytes > maxCatalogTxnBytes {
-			return nil, pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction").
-				WithHint("Split the changes into several transactions.")
 		}
 		s := catalogTxnStep{command: c, from: d.next}
 		if s.from == (state.IDCounters{}) { // dry run with placeholder ids, to learn what to claim
@@ -227,13 +225,13 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 		want, changed := d.requiredClaims(now, next)
 		short := to.OID > d.end.OID || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
 		if short || len(want.Tables)+len(want.Names) > 0 || d.predatesPlacementGroups(next, changed) {
-			want.OIDs = uint32(to.OID-s.from.OID) + spareOIDs
-			want.Versions = to.Clock - s.from.Clock + uint64(d.changes+len(changed)) + spareVersions
+			want.OIDs = uint32(to.OID-s.from.OID) + spareOIDs*d.spareFactor()
+			want.Versions = to.Clock - s.from.Clock + uint64(d.changes+len(changed)) + spareVersions*uint64(d.spareFactor())
 			if err := d.claim(ctx, want); err != nil {
 				return nil, err
 			}
 		} else if want.Tables = d.tightenFences(now, next); len(want.Tables) == 0 {
-			s.versions = changed
+			s.versions, s.items = changed, newItemChange(m, now)
 			d.addStep(s, next, to)
 			return &answer.Request, nil
 		}
@@ -249,7 +247,7 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 // that they cached while its placement groups were static (see routing.Tracker.MayLackEntry).
 func (d *CatalogTxn) predatesPlacementGroups(next *catalog.Snapshot, changed map[object.TableID]object.SchemaVersion) bool {
 	for id, version := range changed {
-		groups := d.published.Groups[next.Tables.Get(id).Placement.Group.ID]
+		groups := d.published.Groups.Get(next.Tables.Get(id).Placement.Group.ID)
 		if groups != nil && !groups.Placement.Static && version < groups.Version && d.published.Tables.Get(id) == nil {
 			return true
 		}
@@ -259,9 +257,16 @@ func (d *CatalogTxn) predatesPlacementGroups(next *catalog.Snapshot, changed map
 
 // A claim requests this many extra OIDs and versions for later steps.
 const (
-	spareOIDs     = 8
-	spareVersions = 64
+	spareOIDs      = 8
+	spareVersions  = 64
+	maxSpareFactor = 64
 )
+
+// spareFactor lets a long transaction claim more at a time. The oracle must drop every claimed OID if the transaction is orphaned, so
+// the spare ones stay in proportion to its size.
+func (d *CatalogTxn) spareFactor() uint32 {
+	return uint32(min(1+len(d.steps)/spareOIDs, maxSpareFactor))
+}
 
 // addStep appends the step s to the transaction. The next argument is the transaction's catalog after the step, and
 // the to argument holds the OID and version counters after the step.
@@ -272,10 +277,10 @@ func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.
 	for id := range s.versions {
 		d.bytes += int64(len(next.Tables.Get(id).Columns)) * int64(unsafe.Sizeof(catalog.Column{})) // columns are much larger in memory than encoded
 		if d.published.Tables.Get(id) == nil && d.ownTables[id] == nil {
-			d.createdTables = append(d.createdTables, id)
+			d.createdTables[id] = true
 			d.ownTables[id] = next.Tables.Get(id)
-			if g := next.Tables.Get(id).Placement.Group.ID; g != 0 && d.published.Groups[g] == nil && !slices.Contains(d.createdTables, g) {
-				d.createdTables = append(d.createdTables, g)
+			if g := next.Tables.Get(id).Placement.Group.ID; g != 0 && d.published.Groups.Get(g) == nil {
+				d.createdTables[g] = true
 			}
 		}
 	}
@@ -285,7 +290,6 @@ func (d *CatalogTxn) addStep(s catalogTxnStep, next *catalog.Snapshot, to state.
 // requiredClaims returns the tables and names that a step uses and that the transaction has not claimed yet.
 // changed maps each table that the step changes to its new version.
 func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.ClaimRequest, changed map[object.TableID]object.SchemaVersion) {
-	want.First = !d.claimed.Load()
 	changed = make(map[object.TableID]object.SchemaVersion)
 	want.Keeps = make(map[object.TableID]catalog.Access)
 	hold := func(t *catalog.Table) {
@@ -298,7 +302,9 @@ func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.Cla
 		}
 	}
 	name := func(n catalog.QualifiedName) {
-		if !d.names[n] {
+		// No other transaction can use a name in a schema that this one has created.
+		isPrivate := next.SchemaByID(n.Schema) != nil && d.published.SchemaByID(n.Schema) == nil
+		if !d.names[n] && !isPrivate {
 			want.Names = append(want.Names, n)
 		}
 	}
@@ -318,11 +324,10 @@ func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.Cla
 			name(t.FullName())
 		}
 	}
-	if !slices.Equal(now.Schemas, next.Schemas) {
-		for i := range next.Schemas {
-			if n := next.Schemas[i].FullName(); !now.HasSchema(n) {
-				name(n)
-			}
+	schemas, _ := catalog.DiffSchemas(now.Schemas, next.Schemas)
+	for i := range schemas {
+		if n := schemas[i].FullName(); now.Schemas.Named(n) == nil {
+			name(n)
 		}
 	}
 	for old, d := range persistent.Diff(now.Definitions, next.Definitions) {
@@ -334,8 +339,34 @@ func (d *CatalogTxn) requiredClaims(now, next *catalog.Snapshot) (want state.Cla
 }
 
 // claim asks the oracle to reserve tables, names, OIDs and versions for the transaction.
+//
+// It splits a large claim into several requests. Each reserves the versions again, because the versions that the transaction
+// uses must be newer than the fences of its tables, even if a later request fails.
 func (d *CatalogTxn) claim(ctx context.Context, want state.ClaimRequest) error {
-	want.Txn, want.Role = d.id, d.role
+	limit := inject.Shrink(inject.CatalogPieces, claimItems, 2)
+	for len(want.Tables)+len(want.Names) > limit {
+		tables := min(len(want.Tables), limit)
+		some := state.ClaimRequest{Tables: want.Tables[:tables], Names: want.Names[:limit-tables], Versions: want.Versions, Keeps: want.Keeps}
+		want.Tables, want.Names = want.Tables[tables:], want.Names[limit-tables:]
+		if err := d.sendClaim(ctx, some); err != nil {
+			return err
+		}
+	}
+	return d.sendClaim(ctx, want)
+}
+
+// claimItems limits the tables and names in one request.
+const claimItems = 1024
+
+func (d *CatalogTxn) sendClaim(ctx context.Context, want state.ClaimRequest) error {
+	want.Txn, want.Role, want.First = d.id, d.role, !d.claimed.Load()
+	allKeeps := want.Keeps
+	want.Keeps = make(map[object.TableID]catalog.Access)
+	for _, ref := range want.Tables {
+		if keeps, ok := allKeeps[ref.ID]; ok {
+			want.Keeps[ref.ID] = keeps
+		}
+	}
 	d.c.catalogTxns.register(d)
 	reply, err := d.c.client.schema(ctx, &state.SchemaRequest{Claim: &want})
 	if err == nil {
@@ -366,8 +397,12 @@ func (d *CatalogTxn) waitForCatalogChange(ctx context.Context) error {
 
 // retarget updates the table versions in a request after a claim, because claiming a table gives it a new version.
 func retarget(m *state.SchemaRequest, held []catalog.TableRef, now *catalog.Snapshot) {
+	isHeld := make(map[catalog.TableRef]bool, len(held))
+	for _, ref := range held {
+		isHeld[ref] = true
+	}
 	follow := func(ref catalog.TableRef) catalog.TableRef {
-		if t := now.Tables.Get(ref.ID); t != nil && slices.Contains(held, ref) {
+		if t := now.Tables.Get(ref.ID); t != nil && isHeld[ref] {
 			ref.Version = t.Version
 		}
 		return ref

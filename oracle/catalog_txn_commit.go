@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,7 +44,7 @@ const (
 // will.
 func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog.Table, err error) {
 	if !alone && d.decision == 0 {
-		if err := d.claim(ctx, state.ClaimRequest{First: !d.claimed.Load(), OIDs: 1}); err != nil {
+		if err := d.claim(ctx, state.ClaimRequest{OIDs: 1}); err != nil {
 			return nil, err
 		}
 		d.decision = object.TableID(d.next.OID)
@@ -62,13 +63,16 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		}
 		d.prepareSequences(p)
 		d.c.assignDatabaseSlots(ctx, d.published, p.Delta)
-		for _, id := range d.createdTables {
+		for _, id := range slices.Sorted(maps.Keys(d.createdTables)) {
 			if now.PlacementDescriptor(id) == nil {
 				p.Discarded = append(p.Discarded, id)
 			}
 		}
 		if !alone {
 			p.Decision, p.Discarded = d.decision, append(p.Discarded, d.decision)
+		}
+		if err := d.sendPieces(ctx, p.Split(&d.published.Cluster)); err != nil {
+			return nil, err
 		}
 		reply, err := d.c.client.schema(ctx, &state.SchemaRequest{Prepare: p})
 		switch {
@@ -92,21 +96,39 @@ func (d *CatalogTxn) Prepare(ctx context.Context, alone bool) (decision *catalog
 		WithDetail("The transaction did not take effect.")
 }
 
+// sendPieces sends the pieces that differ from those of the last attempt to prepare. A piece changes nothing but the transaction's
+// record, and the oracle uses it only for a later request that counts it. So each piece must be logged before that request is sent.
+func (d *CatalogTxn) sendPieces(ctx context.Context, pieces []*state.PreparedChanges) error {
+	sent := d.pieces
+	d.pieces = nil // after a failure, the oracle may have either version of a piece
+	for i, p := range pieces {
+		if i < len(sent) && reflect.DeepEqual(p, sent[i]) {
+			continue
+		}
+		if _, err := d.c.client.schema(ctx, &state.SchemaRequest{Prepare: p}); err != nil {
+			return withoutEffect(err)
+		}
+	}
+	d.pieces = pieces
+	return nil
+}
+
+// withoutEffect converts the error of a request that cannot commit the transaction, even if the request's own outcome is unknown.
+func withoutEffect(err error) error {
+	if !pgerror.HasCode(err, pgerror.StatementCompletionUnknown) {
+		return err
+	}
+	return pgerror.New(pgerror.SerializationFailure, "could not send the schema changes to the oracle").WithDetail("The transaction did not take effect.")
+}
+
 // agreesWithSchemas reports whether each table has the placement of its schema after a transaction's changes. That is not the
 // case if one transaction has added a table to a schema while another has changed the schema's placement.
 func agreesWithSchemas(before, now *catalog.Snapshot, delta *state.CatalogDelta) bool {
 	tables := slices.Clone(delta.Tables)
-	if delta.Schemas != nil {
-		placements := make(map[object.OID]catalog.SchemaPlacement)
-		for i := range before.Schemas {
-			if s := &before.Schemas[i]; s.IsGroup() {
-				placements[s.ID] = s.Placement
-			}
-		}
-		for i := range now.Schemas {
-			if s := &now.Schemas[i]; s.Placement != placements[s.ID] {
-				tables = append(tables, now.TablesIn(s.ID)...)
-			}
+	schemas, _ := delta.SchemaChanges(before.Schemas)
+	for _, s := range schemas {
+		if old := before.SchemaByID(s.ID); old != nil && old.Placement != s.Placement {
+			tables = append(tables, now.TablesIn(s.ID)...)
 		}
 	}
 	return !slices.ContainsFunc(tables, func(t *catalog.Table) bool {
@@ -131,7 +153,7 @@ func (d *CatalogTxn) commonSlot() *object.HashSlot {
 }
 
 func (d *CatalogTxn) abortCommand() *state.FinalizeCatalogTxn {
-	return &state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: d.createdTables, Slot: d.commonSlot()}
+	return &state.FinalizeCatalogTxn{Txn: d.id, CreatedTables: slices.Sorted(maps.Keys(d.createdTables)), Slot: d.commonSlot()}
 }
 
 // Commit publishes the prepared changes. If the oracle is unreachable now, it finds out later from the decision
@@ -194,8 +216,8 @@ func (c *Cache) finalize(ctx context.Context, m *state.FinalizeCatalogTxn) (inva
 type catalogTxnRegistry struct {
 	wake chan struct{} // signals that ended has transactions to finalize
 	// groupedTables holds the tables with placement groups that this node's transactions hold exclusively, or nil
-	// if there are none. The map is copy-on-write and is replaced under mu.
-	groupedTables atomic.Pointer[map[object.TableID]*catalog.Table]
+	// if there are none. It is replaced under mu.
+	groupedTables atomic.Pointer[catalog.TableMap]
 
 	mu    sync.Mutex // guards the fields below
 	live  map[*CatalogTxn]bool
@@ -216,14 +238,11 @@ func (s *catalogTxnRegistry) register(d *CatalogTxn) {
 func (s *catalogTxnRegistry) addGroupedTable(t *catalog.Table) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	next := make(map[object.TableID]*catalog.Table)
+	var next catalog.TableMap
 	if now := s.groupedTables.Load(); now != nil {
-		if (*now)[t.ID] == t {
-			return
-		}
-		maps.Copy(next, *now)
+		next = *now
 	}
-	next[t.ID] = t
+	next.Set(t.ID, t)
 	s.groupedTables.Store(&next)
 }
 
@@ -235,11 +254,14 @@ func (s *catalogTxnRegistry) removeGroupedTables(d *CatalogTxn) {
 	if now == nil {
 		return
 	}
-	next := maps.Clone(*now)
-	for _, id := range slices.AppendSeq(slices.Clip(d.createdTables), maps.Keys(d.ownTables)) {
-		delete(next, id)
+	next := *now
+	for id := range d.createdTables {
+		next.Delete(id)
 	}
-	if len(next) > 0 {
+	for id := range d.ownTables {
+		next.Delete(id)
+	}
+	if next.Len() > 0 {
 		s.groupedTables.Store(&next)
 	} else {
 		s.groupedTables.Store(nil)

@@ -40,3 +40,24 @@ func testClaimsDoNotReplaySteps(t *testing.T) {
 		}
 	}
 }
+
+// The tables of a new schema need no log entries to reserve their names.
+func TestNewSchemaNeedsFewClaims(t *testing.T) { bubble.Test(t, testNewSchemaNeedsFewClaims) }
+
+func testNewSchemaNeedsFewClaims(t *testing.T) {
+	o := startOracle(t)
+	d := o.newCatalogTxn(1)
+	if err := d.ChangeSchema(o.ctx(), catalog.SchemaChange{Schema: catalog.Schema{Name: "tenant"}}); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 100 {
+		spec := tableSpec(fmt.Sprint("t", i), true)
+		spec.Table.Schema = d.Catalog().Schema("tenant").ID
+		if _, _, err := d.CreateTable(o.ctx(), spec); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if claims := o.transport.count(methodSchema); claims > 6 {
+		t.Errorf("a schema with 100 tables needed %d claims, want at most 6", claims)
+	}
+}

@@ -27,7 +27,7 @@ func (d *CatalogTxn) merge(public *catalog.Snapshot) bool {
 			}
 			continue
 		}
-		if old == nil || t.Grouped() || old != d.snapshot.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t), unfenced(t, t)) {
+		if old == nil || old != d.snapshot.Tables.Get(t.ID) || !reflect.DeepEqual(unfenced(old, t), unfenced(t, t)) {
 			return false
 		}
 		held = append(held, unfenced(t, t))
@@ -45,8 +45,12 @@ func (d *CatalogTxn) merge(public *catalog.Snapshot) bool {
 		next.PutTableVersion(t)
 		d.ownTables[t.ID] = t
 	}
+	grouped := slices.ContainsFunc(held, (*catalog.Table).Grouped)
+	if grouped {
+		next.DeriveGroups(d.snapshot)
+	}
 	d.published, d.snapshot = public, next
-	d.merged = d.merged || !delta.IsEmpty()
+	d.merged = d.merged || !delta.IsEmpty() || grouped
 	return true
 }
 
@@ -61,10 +65,11 @@ func (d *CatalogTxn) replayed() (*catalog.Snapshot, error) {
 
 // changeScope summarizes the difference between two catalogs.
 type changeScope struct {
-	after      *catalog.Snapshot
-	global     bool // it includes an object outside the users' schemas, such as a role
-	schemaList bool // it includes a schema's descriptor
-	names      map[catalog.QualifiedName]bool
+	after       *catalog.Snapshot
+	global      bool // it includes an object outside the users' schemas, such as a role
+	schemaList  bool // its delta has the complete list of schemas
+	schemaNames map[catalog.QualifiedName]bool
+	names       map[catalog.QualifiedName]bool
 	// changed has the changed objects. A schema also stands for its placement groups, and a database for the definitions whose users
 	// are not all recorded, such as enums and extensions.
 	changed map[object.OID]bool
@@ -76,8 +81,9 @@ func scopeOf(before, after *catalog.Snapshot) *changeScope {
 	d := state.DiffCatalogs(before, after)
 	c := &changeScope{
 		after: after, schemaList: d.Schemas != nil,
-		global: d.Slots != nil || d.Cluster != nil || d.Policies != nil || d.Roles != nil || d.Settings != nil,
-		names:  make(map[catalog.QualifiedName]bool), changed: make(map[object.OID]bool), needed: make(map[object.OID]bool),
+		global:      d.Slots != nil || d.Cluster != nil || d.Policies != nil || d.Roles != nil || d.Settings != nil,
+		schemaNames: make(map[catalog.QualifiedName]bool),
+		names:       make(map[catalog.QualifiedName]bool), changed: make(map[object.OID]bool), needed: make(map[object.OID]bool),
 	}
 	c.addDifferences(before, after)
 	c.addDifferences(after, before)
@@ -115,17 +121,10 @@ func (c *changeScope) addDifferences(snap, other *catalog.Snapshot) {
 			c.addObject(snap, e.OID, snap.SchemaOf(e))
 		}
 	}
-	if !c.schemaList {
-		return
-	}
-	same := make(map[catalog.Schema]bool, len(other.Schemas))
-	for _, s := range other.Schemas {
-		same[s] = true
-	}
-	for _, s := range snap.Schemas {
-		if !same[s] {
-			c.addObject(snap, s.ID, s.ID)
-		}
+	schemas, _ := catalog.DiffSchemas(other.Schemas, snap.Schemas)
+	for _, s := range schemas {
+		c.addObject(snap, s.ID, s.ID)
+		c.schemaNames[s.FullName()] = true
 	}
 }
 
@@ -146,6 +145,11 @@ func (c *changeScope) addObject(snap *catalog.Snapshot, id, schema object.OID) {
 func areRelated(a, b *changeScope) bool {
 	for name := range b.names {
 		if a.names[name] {
+			return true
+		}
+	}
+	for name := range b.schemaNames {
+		if a.schemaNames[name] {
 			return true
 		}
 	}

@@ -1,6 +1,9 @@
 package oracle
 
 import (
+	"reflect"
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
@@ -15,6 +18,7 @@ type catalogTxnStep struct {
 	versions map[object.TableID]object.SchemaVersion
 	// keeps limits the access of earlier versions, in a step without a command. See tightenFences.
 	keeps map[object.TableID]catalog.Access
+	items *itemChange // set if the command replaces roles or entries
 }
 
 // apply returns the catalog that results from applying the step to snap. answer.busy is set if another schema
@@ -23,7 +27,70 @@ func (s *catalogTxnStep) apply(snap *catalog.Snapshot) (next *catalog.Snapshot, 
 	if s.command == nil {
 		return s.applyVersions(snap), answer, s.from, nil
 	}
-	return state.Preview(snap, s.command, s.from)
+	c := s.command
+	if s.items != nil {
+		if c, err = s.items.commandFor(snap); err != nil {
+			return nil, answer, s.from, err
+		}
+	}
+	return state.Preview(snap, c, s.from)
+}
+
+// itemChange is a request that replaces whole roles or entries, although it may change only some items of their lists. It has the
+// versions that the request was derived from, so that a replay can keep the items that other transactions have changed.
+type itemChange struct {
+	request state.SchemaRequest
+	roles   []*catalog.Role  // for each element of request.Roles.Set; nil for a new role
+	entries []*catalog.Entry // for each element of request.Entries.Set
+}
+
+// newItemChange returns nil for any other request. The request must be valid in snap.
+func newItemChange(m *state.SchemaRequest, snap *catalog.Snapshot) *itemChange {
+	c := &itemChange{request: *m}
+	switch {
+	case m.Roles != nil:
+		for i := range m.Roles.Set {
+			var base *catalog.Role
+			if r := snap.RoleByID(m.Roles.Set[i].ID); r != nil {
+				base = new(*r) // a pointer into the list would keep all roles in memory
+			}
+			c.roles = append(c.roles, base)
+		}
+	case m.Entries != nil:
+		for i := range m.Entries.Set {
+			c.entries = append(c.entries, snap.SharedEntry(m.Entries.Set[i].OID, m.Entries.Set[i].Class))
+		}
+	default:
+		return nil
+	}
+	return c
+}
+
+// commandFor returns the command that makes the change in snap. It compares contents instead of versions, because the replay of an
+// earlier step gives the same version to a result that may have more items.
+func (c *itemChange) commandFor(snap *catalog.Snapshot) (state.Command, error) {
+	m := c.request
+	if m.Roles != nil {
+		m.Roles = &catalog.RoleChange{Set: slices.Clone(m.Roles.Set), Drop: m.Roles.Drop, Settings: m.Roles.Settings}
+	} else {
+		m.Entries = &catalog.EntryChange{Set: slices.Clone(m.Entries.Set)}
+	}
+	var ok bool
+	for i, base := range c.roles {
+		if now := snap.RoleByID(m.Roles.Set[i].ID); base != nil && now != nil && !reflect.DeepEqual(base, now) {
+			if m.Roles.Set[i], ok = catalog.MergeRole(*base, m.Roles.Set[i], *now); !ok {
+				return nil, errConcurrentSchemaChange()
+			}
+		}
+	}
+	for i, base := range c.entries {
+		if now := snap.SharedEntry(base.OID, base.Class); !reflect.DeepEqual(base, now) {
+			if m.Entries.Set[i], ok = catalog.MergeEntry(*base, m.Entries.Set[i], *now); !ok {
+				return nil, errConcurrentSchemaChange()
+			}
+		}
+	}
+	return m.Command()
 }
 
 func (s *catalogTxnStep) applyVersions(snap *catalog.Snapshot) *catalog.Snapshot {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -193,15 +194,16 @@ func testCatalogTransactionRebase(t *testing.T) {
 	if err := d.ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}); sqlState(err) != pgerror.SerializationFailure {
 		t.Errorf("an owner that does not exist: %v", err)
 	}
-	entry.Owner = catalog.BootstrapRole
+	entry.Owner, entry.Comments = catalog.BootstrapRole, []catalog.Comment{{Text: "first"}}
 	if err := d.ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}); err != nil {
 		t.Fatal(err)
 	}
+	entry.Comments = []catalog.Comment{{Text: "second"}}
 	if err := o.cache.ChangeEntries(ctx, catalog.EntryChange{Set: []catalog.Entry{entry}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.Prepare(ctx, true); sqlState(err) != pgerror.SerializationFailure {
-		t.Errorf("both transactions changed the same entry: %v, want 40001", err)
+		t.Errorf("both transactions changed the same comment: %v, want 40001", err)
 	}
 }
 
@@ -292,12 +294,12 @@ func TestCatalogTransactionOfFailedNode(t *testing.T) {
 	}
 }
 
-// A catalog transaction that is too large to publish in one log entry is rejected as a whole, without affecting
+// Until all nodes accept pieces, a catalog transaction that is too large for one log entry is rejected as a whole, without affecting
 // other sessions.
 func TestCatalogTransactionSizeLimit(t *testing.T) { bubble.Test(t, testCatalogTransactionSizeLimit) }
 
 func testCatalogTransactionSizeLimit(t *testing.T) {
-	o := startOracle(t)
+	o := startOracleOfVersion(t, format.LargeCatalogs.Version()-1)
 	ctx := o.ctx()
 	const tables = 8
 	make := func(d *CatalogTxn, count int) {

@@ -205,6 +205,8 @@ func (c *Client) schema(ctx context.Context, m *state.SchemaRequest) (*schemaRep
 		}
 		switch {
 		case reply.Pending:
+		case reply.TooLarge && reply.Err != nil:
+			return nil, state.NeedsTransaction(reply.Err)
 		case reply.Err != nil:
 			return nil, reply.Err
 		default:

@@ -67,7 +67,7 @@ func (q *commitQueue) head(txn object.TransactionID) (head object.TransactionID,
 // awaitCommitQueue delays a request that would overtake the head of the commit queue. A queued transaction waits until it is the
 // head. Any other request waits only for the current head, so that a long queue cannot starve it.
 func (s *Service) awaitCommitQueue(ctx context.Context, m *state.SchemaRequest, deadline <-chan time.Time) (timedOut bool, err error) {
-	if m.Claim != nil && len(m.Claim.Tables) == 0 {
+	if m.Claim != nil && len(m.Claim.Tables) == 0 || m.Prepare.IsPiece() {
 		return false, nil // it leaves the catalog unchanged
 	}
 	var own, awaited object.TransactionID
@@ -98,7 +98,7 @@ func (s *Service) proposeSchemaChange(ctx context.Context, m *state.SchemaReques
 	result, err := s.propose(ctx, c)
 	answer, _ := result.(state.SchemaChangeResult)
 	switch {
-	case m.Prepare == nil, answer.BehindCommit: // a commit blocks all other requests too
+	case m.Prepare == nil, m.Prepare.IsPiece(), answer.BehindCommit: // a commit blocks all other requests too
 	case answer.Request.Stale:
 		s.commits.add(m.Prepare.Txn)
 	default:

@@ -82,6 +82,7 @@ func testFormatOfMessages(t *testing.T) {
 	formattest.Binary(g, "placement history", formattest.Fill[[]catalog.PlacementEvent](g), formattest.Appender(codec.AppendPlacements), codec.DecodePlacements)
 	formattest.Binary(g, "explicit placements", formattest.Fill[explicitPlacementsReply](g), formattest.Appender(appendExplicitPlacements), decodeExplicitPlacements)
 	g.Bytes("catalog reply: ask again", askAgain)
+	g.Constants("large catalogs of version 14", formattest.Names{"stream mark": streamMark, "piece frame": framePiece})
 	g.Constants("large replies", formattest.Names{"mark": largeReplyMark, "page method": methodReplyPage})
 
 	// These requests have no separate encoder, so capture the bytes that a client sends.

@@ -34,10 +34,12 @@ func takesGroupName(before *catalog.Snapshot, delta *state.CatalogDelta) bool {
 	}
 	existed := make(map[namedGroup]bool)
 	kept := make(map[catalog.QualifiedName]bool) // the names that stay with their placement groups
-	for t := range before.GroupedTables.Values() {
-		if name, ok := nameOf(t); ok && wanted[name] {
-			existed[namedGroup{name, t.Placement.Group.ID}] = true
-			kept[name] = kept[name] || !replaced[t.ID]
+	for name := range wanted {
+		for _, t := range before.TablesWithGroupName(name) {
+			if !t.Follows() {
+				existed[namedGroup{name, t.Placement.Group.ID}] = true
+				kept[name] = kept[name] || !replaced[t.ID]
+			}
 		}
 	}
 	var added []catalog.QualifiedName

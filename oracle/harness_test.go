@@ -262,12 +262,18 @@ type oracleUnderTest struct {
 	service    *Service
 	client     *Client
 	cache      *Cache
+	budget     int64                    // ServiceConfig.CatalogBytes
 	batch      int                      // objects per move batch; 0 means the default
 	lost       func(o *oracleUnderTest) // if not nil, called during each leader change
 }
 
 // startOracle starts an oracle with four partitions that have been given their hash slots.
 func startOracle(t testing.TB) *oracleUnderTest {
+	t.Helper()
+	return startOracleOfVersion(t, format.Version)
+}
+
+func startOracleOfVersion(t testing.TB, version int) *oracleUnderTest {
 	t.Helper()
 	o := &oracleUnderTest{t: t, group: newGroup(t), partitions: newPartitions(4), transport: newTransport()}
 	o.startService()
@@ -280,7 +286,7 @@ func startOracle(t testing.TB) *oracleUnderTest {
 	}
 	t.Cleanup(func() { o.cache.Close(); o.service.Close() })
 	ctx := o.ctx()
-	if err := o.client.Initialise(ctx, fourPartitions(), catalog.Cluster{Version: format.Version}); err != nil {
+	if err := o.client.Initialise(ctx, fourPartitions(), catalog.Cluster{Version: version, Revision: 1}); err != nil {
 		t.Fatal(err)
 	}
 	if err := o.cache.Refresh(ctx); err != nil {
@@ -300,7 +306,7 @@ func (o *oracleUnderTest) awaitSubscribers(n int64) {
 func (o *oracleUnderTest) startService() {
 	o.t.Helper()
 	var err error
-	o.service, err = NewService(ServiceConfig{Transport: o.transport, Sweep: -1, Heartbeat: 50 * time.Millisecond, MoveBatch: o.batch}, o.group.machine, o.group, o.partitions)
+	o.service, err = NewService(ServiceConfig{Transport: o.transport, Sweep: -1, Heartbeat: 50 * time.Millisecond, MoveBatch: o.batch, CatalogBytes: o.budget}, o.group.machine, o.group, o.partitions)
 	if err != nil {
 		o.t.Fatal(err)
 	}

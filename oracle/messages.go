@@ -205,4 +205,6 @@ type schemaReply struct {
 	Stale    bool              `json:"stale,omitempty"`
 	Voided   uint64            `json:"voided,omitempty"` // see state.RequestRecord.Voided
 	Err      *pgerror.Error    `json:"err,omitempty"`
+	// TooLarge means that Err is from state.Machine.CheckRequestSize. It needs format.LargeCatalogs.
+	TooLarge bool `json:"too_large,omitempty"`
 }

@@ -3,6 +3,7 @@ package oracle
 import (
 	"cmp"
 	"context"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type ServiceConfig struct {
 	Sweep time.Duration
 	// Heartbeat is the interval between heartbeats on an update stream. Default: 1 s.
 	Heartbeat time.Duration
+	// CatalogBytes is the memory budget of the catalog while this replica leads. Default: 1 GiB.
+	CatalogBytes int64
 	// Throttle tells moves of placement groups and slot splits whether to pause.
 	Throttle *throttle.Throttle
 	// ChangeLogLimits returns the current limits of the change log. It must not block. Default: 8 GiB and 72 hours.
@@ -75,6 +78,7 @@ func (c ServiceConfig) withDefaults() (ServiceConfig, error) {
 		c.MoveBytes = 1 << 20
 	}
 	c.FloorAfter = cmp.Or(c.FloorAfter, inject.Shrink(inject.VersionFloor, 50000, uint64(8)))
+	c.CatalogBytes = cmp.Or(c.CatalogBytes, 1<<30)
 	c.Sweep = cmp.Or(c.Sweep, time.Minute)
 	if c.Heartbeat <= 0 {
 		c.Heartbeat = time.Second
@@ -395,12 +399,42 @@ func (s *Service) handleCatalog(ctx context.Context, req []byte) ([]byte, error)
 		case err != nil || decided && snap.Version == has:
 			return nil, err
 		case decided:
-			return s.largeReplies.shorten(json.Marshal(state.DiffCatalogs(s.machine.OldSnapshot(has), snap)))
+			return s.catalogReply(has, snap)
 		}
 		if done, err := s.await(ctx, changed, deadline.C); err != nil || done {
 			return askAgain, err
 		}
 	}
+}
+
+// streamMark starts the reply to a catalog request whose delta is large. It is followed by the catalog's version, for which the caller
+// waits on its update stream. It needs format.LargeCatalogs.
+const streamMark = 2
+
+// maxReplyItems is the size from which a delta is left to the update stream. The caller would receive it there anyway, and a call may
+// time out while the leader encodes it.
+const maxReplyItems = 4096
+
+// catalogReply returns the reply that brings a node from the version has to snap.
+func (s *Service) catalogReply(has uint64, snap *catalog.Snapshot) ([]byte, error) {
+	old := s.machine.OldSnapshot(has)
+	streamed, viaStream := snap.Cluster.Has(format.LargeCatalogs), binary.AppendUvarint([]byte{streamMark}, snap.Version)
+	if streamed && old == nil && snap.Entries.Len() > maxReplyItems { // saves listing the whole catalog
+		return viaStream, nil
+	}
+	d := state.DiffCatalogs(old, snap)
+	if streamed && d.Len() > maxReplyItems {
+		return viaStream, nil
+	}
+	return s.largeReplies.shorten(json.Marshal(d))
+}
+
+// CatalogUsage is the estimated memory of the catalog and its budget, in bytes.
+type CatalogUsage struct{ Bytes, Budget int64 }
+
+// CatalogUsage returns the usage according to this replica.
+func (s *Service) CatalogUsage() CatalogUsage {
+	return CatalogUsage{Bytes: int64(s.machine.CatalogBytes()), Budget: s.cfg.CatalogBytes}
 }
 
 func (s *Service) handleInitialise(ctx context.Context, req []byte) ([]byte, error) {
@@ -515,7 +549,10 @@ func (s *Service) handleSchema(ctx context.Context, req []byte) ([]byte, error) 
 		changed := s.machine.Changed()
 		r, known := s.machine.Request(m.Request)
 		if !known {
-			if err := s.machine.CheckCatalogLimits(m); err != nil {
+			if err := s.machine.CheckRequestSize(m); err != nil {
+				return json.Marshal(schemaReply{Err: err, TooLarge: s.machine.Snapshot().Cluster.Has(format.LargeCatalogs)})
+			}
+			if err := s.machine.CheckCatalogLimits(m, int(s.cfg.CatalogBytes)); err != nil {
 				return json.Marshal(schemaReply{Err: err})
 			}
 			ready, rejection, err := s.prepareToLeaveRegion(ctx, c)

@@ -3,11 +3,9 @@ package oracle
 import (
 	"context"
 	"encoding/binary"
-	"reflect"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -22,8 +20,7 @@ import (
 // A Staging is used by one goroutine, which must call Close.
 type Staging struct {
 	txn     *CatalogTxn
-	pieces  []*state.PreparedChanges // the pieces of the commit that the oracle has
-	timeout *time.Timer              // ends Commit
+	timeout *time.Timer // ends Commit
 }
 
 // BeginStaging starts a staging transaction. It does not contact the oracle.
@@ -37,7 +34,7 @@ func (r *Staging) WaiveQuotas() { r.txn.role = catalog.BootstrapRole }
 // Reserve returns n unused OIDs in ascending order, and a version for new descriptors.
 func (r *Staging) Reserve(ctx context.Context, n int) (oids []object.OID, version uint64, err error) {
 	for len(oids) < n {
-		want := state.ClaimRequest{First: !r.txn.claimed.Load(), OIDs: uint32(min(n-len(oids), state.MaxClaim))}
+		want := state.ClaimRequest{OIDs: uint32(min(n-len(oids), state.MaxClaim))}
 		if err := r.txn.claim(ctx, want); err != nil {
 			return nil, 0, err
 		}
@@ -50,7 +47,7 @@ func (r *Staging) Reserve(ctx context.Context, n int) (oids []object.OID, versio
 
 // ReserveName keeps other transactions from using a name until this one ends. It waits for a transaction that has reserved it.
 func (r *Staging) ReserveName(ctx context.Context, name catalog.QualifiedName) error {
-	return r.txn.claim(ctx, state.ClaimRequest{First: !r.txn.claimed.Load(), Names: []catalog.QualifiedName{name}})
+	return r.txn.claim(ctx, state.ClaimRequest{Names: []catalog.QualifiedName{name}})
 }
 
 // Stage adds schemas with reserved OIDs to the catalog, or objects in such schemas. It returns when all partitions
@@ -65,7 +62,7 @@ func (r *Staging) Stage(ctx context.Context, build func(*catalog.Snapshot) (*cat
 // Hold fences tables until the transaction ends, and returns a version for the descriptors that replace them. When it returns, no
 // write to the tables can commit. The error is 40001 if a descriptor is outdated.
 func (r *Staging) Hold(ctx context.Context, tables []*catalog.Table) (object.SchemaVersion, error) {
-	want := state.ClaimRequest{First: !r.txn.claimed.Load()}
+	var want state.ClaimRequest
 	for _, t := range tables {
 		want.Tables = append(want.Tables, catalog.TableRef{ID: t.ID, Version: t.Version, Name: t.Name})
 	}
@@ -103,34 +100,22 @@ func (r *Staging) apply(ctx context.Context, phase state.RestorePhase, build fun
 		if phase == state.RestoreCommit && takesGroupName(base, changes.Delta) {
 			return errConcurrentSchemaChange()
 		}
-		if phase == state.RestoreCommit && base.Cluster.Has(format.RestorePieces) {
-			if err := r.sendPieces(ctx, changes.SplitCommit()); err != nil {
-				return err
-			}
+		pieces := changes.Split(&base.Cluster)
+		if phase == state.RestoreCommit && len(pieces) > 0 {
+			r.timeout.Reset(finalizeTimeout + time.Duration(len(pieces))*2*time.Second) // each is sent, and the commit applies all
+		}
+		if err := r.txn.sendPieces(ctx, pieces); err != nil {
+			return err
 		}
 		r.txn.c.cfg.CrashPoints.BeforeStep(crashpoint.Restore, "PublishCatalog")
 		reply, err := c.client.schema(ctx, &state.SchemaRequest{Prepare: changes})
 		r.txn.c.cfg.CrashPoints.AfterStep(crashpoint.Restore, "PublishCatalog")
 		if err != nil || !reply.Stale {
+			r.txn.pieces = nil // publishing has changed the oracle's copies
 			return err
 		}
 	}
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to repeated concurrent schema changes")
-}
-
-// sendPieces sends the pieces that have changed since the last attempt to commit.
-func (r *Staging) sendPieces(ctx context.Context, pieces []*state.PreparedChanges) error {
-	for i, p := range pieces {
-		if i < len(r.pieces) && reflect.DeepEqual(p, r.pieces[i]) {
-			continue
-		}
-		r.timeout.Reset(finalizeTimeout + time.Duration(len(pieces))*time.Second) // the commit applies all of them
-		if _, err := r.txn.c.client.schema(ctx, &state.SchemaRequest{Prepare: p}); err != nil {
-			return err
-		}
-	}
-	r.pieces = pieces
-	return nil
 }
 
 // Close drops the staged objects, unless the transaction has committed. It works even if ctx is done. If the oracle is

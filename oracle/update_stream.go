@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -30,6 +31,7 @@ const (
 	frameHeartbeat                 // carries the oracle's logical clock
 	frameNotLeader                 // ends the stream; carries the leader's name
 	frameTimestamp                 // precedes frameCatalog; carries the leader's hlc.Timestamp, unless that is 0
+	framePiece                     // carries a piece of the next frameCatalog; needs format.LargeCatalogs
 )
 
 // Flags in the encoding of a LocationUpdate. They are part of the wire format, so add new ones only at the end.
@@ -40,6 +42,7 @@ const (
 
 const (
 	maxStreamFrame     = 32 << 20
+	maxUnsplitItems    = 32 // the items of a delta that is sent without pieces
 	updatesPerFrame    = 1024
 	streamWriteTimeout = 10 * time.Second // a subscriber that blocks a write this long is disconnected
 )
@@ -126,6 +129,8 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 	}
 	if snap := s.machine.Snapshot(); snap.Version == version {
 		sub.sentCatalog = snap
+	} else {
+		sub.sentCatalog = s.machine.OldSnapshot(version)
 	}
 	sub.position = s.machine.Updates().Position()
 	heartbeat := time.NewTicker(s.cfg.Heartbeat)
@@ -158,16 +163,7 @@ func (s *Service) serveUpdates(ctx context.Context, from object.NodeID, conn net
 func (s *Service) sendUpdates(conn net.Conn, sub *subscription) error {
 	if snap := s.machine.Snapshot(); sub.sentCatalog != snap {
 		if sub.sentCatalog == nil || sub.sentCatalog.Version != snap.Version {
-			text, err := json.Marshal(state.DiffCatalogs(sub.sentCatalog, snap))
-			if err != nil {
-				return err
-			}
-			if now := transport.ClockOf(s.cfg.Transport).Latest(); now != 0 { // writes with the new catalog must follow it
-				if err := writeStreamFrame(conn, frameTimestamp, binary.AppendUvarint(nil, uint64(now))); err != nil {
-					return err
-				}
-			}
-			if err := writeStreamFrame(conn, frameCatalog, text); err != nil {
+			if err := s.sendCatalog(conn, sub.sentCatalog, snap); err != nil {
 				return err
 			}
 		}
@@ -188,6 +184,32 @@ func (s *Service) sendUpdates(conn net.Conn, sub *subscription) error {
 	}
 }
 
+// sendCatalog writes the delta from old, which may be nil, to snap.
+func (s *Service) sendCatalog(conn net.Conn, old, snap *catalog.Snapshot) error {
+	write := func(kind byte, d *state.CatalogDelta) error {
+		text, err := json.Marshal(d)
+		if err != nil {
+			return err
+		}
+		return writeStreamFrame(conn, kind, text)
+	}
+	d := state.DiffCatalogs(old, snap)
+	if d.Len() > maxUnsplitItems && snap.Cluster.Has(format.LargeCatalogs) {
+		for piece := range d.Pieces() {
+			if err := write(framePiece, piece); err != nil {
+				return err
+			}
+		}
+		d = d.Header()
+	}
+	if now := transport.ClockOf(s.cfg.Transport).Latest(); now != 0 { // writes with the new catalog must follow it
+		if err := writeStreamFrame(conn, frameTimestamp, binary.AppendUvarint(nil, uint64(now))); err != nil {
+			return err
+		}
+	}
+	return write(frameCatalog, d)
+}
+
 // errNotLeader ends a subscription to a replica that is not the leader.
 var errNotLeader = errors.New("oracle: replica is not the leader")
 
@@ -200,11 +222,13 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 	defer conn.Close()
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	defer stop()
+	c.shareLocalCatalog()
 	hello := binary.BigEndian.AppendUint64(nil, c.Catalog().Version)
 	if err := writeStreamFrame(conn, frameHello, hello); err != nil {
 		return err
 	}
 	r := bufio.NewReaderSize(conn, 64<<10)
+	var pieces []*state.CatalogDelta
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(silence))
 		kind, payload, err := readStreamFrame(r)
@@ -221,14 +245,22 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 		case frameTimestamp:
 			now, _ := binary.Uvarint(payload)
 			transport.ClockOf(c.client.cfg.Transport).Observe(hlc.Timestamp(now))
+		case framePiece:
+			d, err := state.DecodeDelta(payload)
+			if err != nil {
+				return err
+			}
+			pieces = append(pieces, d)
+			continue // the catalog is not current until the header has arrived
 		case frameCatalog:
 			d, err := state.DecodeDelta(payload)
 			if err == nil {
-				err = c.applyCatalogDelta(d)
+				err = c.applyCatalogDelta(d.Join(pieces))
 			}
 			if err != nil {
 				return err
 			}
+			pieces = nil
 		case frameNotLeader:
 			c.client.setLeader(object.NodeID(payload))
 			return errNotLeader

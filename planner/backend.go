@@ -226,7 +226,7 @@ func (b *Backend) DropTemporary(ctx context.Context, own func(pid uint32) bool) 
 	schemas := b.deps.Catalog.Catalog().Schemas
 	open := b.activities.PIDs() // read after schemas, so a schema's session is listed unless it has ended
 	var failures []error
-	for _, schema := range schemas {
+	for schema := range schemas.All() {
 		if pid, since, ok := ParseTemporarySchema(schema.Name); !ok || !own(pid) || since == b.incarnation() && open[pid] {
 			continue
 		}

@@ -29,7 +29,7 @@ func TestTemporaryTablesOfFailedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	temporary := func() (n int) {
-		for _, s := range w.Catalog().Schemas {
+		for s := range w.Catalog().Schemas.All() {
 			if strings.HasPrefix(s.Name, catalog.TemporaryPrefix) {
 				n++
 			}
@@ -110,9 +110,9 @@ func TestTemporarySchemaWithFailingFunction(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before := len(w.Catalog().Schemas)
+	before := w.Catalog().Schemas.Len()
 	err := newBackend(t, w, Config{}).DropTemporary(ctx, func(uint32) bool { return true })
-	if dropped := before - len(w.Catalog().Schemas); dropped != 2 || sqlState(err) != "22012" {
+	if dropped := before - w.Catalog().Schemas.Len(); dropped != 2 || sqlState(err) != "22012" {
 		t.Errorf("dropped %d schemas with error %v, want 2 and the error of the unique index", dropped, err)
 	}
 }

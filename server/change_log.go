@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/limits"
 	"github.com/ssmr/ssmr/server/locks"
 	"github.com/ssmr/ssmr/server/membership"
 	"github.com/ssmr/ssmr/server/metrics"
@@ -27,7 +28,7 @@ func (n *Node) oracleConfig() oracle.ServiceConfig {
 	})
 	return oracle.ServiceConfig{
 		Transport: n.peers.Transport, Logger: n.log.With("part", "oracle"), Throttle: n.resources.Throttle,
-		CPULoad: n.cfg.Env.CPULoad, CrashPoints: n.cfg.Env.CrashPoints,
+		CPULoad: n.cfg.Env.CPULoad, CrashPoints: n.cfg.Env.CrashPoints, CatalogBytes: limits.CatalogBytes(&n.cfg.Config),
 		OtherWaits: func() []deadlock.Source { return locks.OtherWaits(n.replicas.client, n.view.Oracle) },
 		ChangeLogLimits: func() changelog.Limits {
 			return changelog.Limits{Bytes: n.cfg.Limits.ChangeLogBytes, Age: n.cfg.Limits.ChangeLogAge}

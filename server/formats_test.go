@@ -56,6 +56,10 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("records of the log store", formattest.Names{"starts": history.StartsRecord, "positions": history.PositionsRecord})
 	g.Constants("records of the state store", formattest.Names{"catalog": clusterview.CatalogRecord})
+	g.Constants("saved catalog of version 14", formattest.Names{
+		"log": clusterview.CatalogLogRecord, "record 2 of series 1": (&clusterview.CatalogLog{Series: 1}).RecordName(2),
+	})
+	formattest.JSON[clusterview.CatalogLog](g, "log of the saved catalog")
 	formattest.JSON[datadir.Identity](g, "ssmr.json")
 	sum, err := formattest.Fill(g, func(id *datadir.Identity) { // a file without the fields of version 12 keeps its checksum
 		c := &id.Record

@@ -57,8 +57,8 @@ func (n *Node) Leftovers(ctx context.Context) (list []string, err error) {
 // temporarySchemas counts the temporary schemas that this node's sessions have created.
 func (n *Node) temporarySchemas() (count int) {
 	snap := n.Catalog()
-	for i := range snap.Schemas {
-		pid, _, ok := planner.ParseTemporarySchema(snap.Schemas[i].Name)
+	for schema := range snap.Schemas.All() {
+		pid, _, ok := planner.ParseTemporarySchema(schema.Name)
 		if !ok {
 			continue
 		}

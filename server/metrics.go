@@ -69,6 +69,7 @@ func (n *Node) servingMetrics() func(*metrics.Snapshot) {
 		s.Cluster = metrics.NewCluster(n.view.Cache.Catalog(), n.cfg.Node)
 		if local := n.view.Oracle.Local(); local != nil {
 			s.Serving.Moves = local.MoveStats()
+			s.Serving.Catalog = new(local.CatalogUsage())
 		}
 		s.Backups = &metrics.Backups{LastSuccess: time.UnixMicro(n.view.Oracle.BackupStatus().LastSuccess), Interval: backupInterval}
 		if a := n.monitor.Archive(); a != nil {

@@ -19,7 +19,7 @@ const (
 
 func household() *Snapshot {
 	const table = 30000
-	s := &Snapshot{Schemas: SystemSchemas()}
+	s := &Snapshot{Schemas: NewSchemaSet(SystemSchemas()...)}
 	s.PutEntry(&Entry{OID: table, Class: TableClass, Owner: ann})
 	s.SetTables(map[object.TableID]*Table{table: {ID: table, OID: table, Schema: PublicSchema, Name: "t", Columns: make([]Column, 3)}})
 	for _, r := range []Role{

@@ -1,6 +1,14 @@
 package catalog
 
-import "github.com/ssmr/ssmr/internal/object"
+import (
+	"errors"
+
+	"github.com/ssmr/ssmr/internal/object"
+)
+
+// ErrNeedsTransaction accompanies the error of a change that is too large for one entry of the oracle's log. The change had no
+// effect. A catalog transaction can make it, because that sends its changes in pieces.
+var ErrNeedsTransaction = errors.New("the schema change needs a transaction")
 
 // TableSpec asks the oracle to create a table.
 type TableSpec struct {

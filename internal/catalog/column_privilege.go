@@ -54,5 +54,5 @@ func (a *Actor) MayReadPlacement(t *Table) bool {
 		return true
 	}
 	return a.MayRead(t, WholeTable) && (!t.Grouped() || t.InSchemaGroup() ||
-		!slices.ContainsFunc(GroupTables(a.snapshot.GroupedTables, t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
+		!slices.ContainsFunc(a.snapshot.GroupTables(t.Placement.Group.ID), func(m *Table) bool { return !a.MayRead(m, WholeTable) }))
 }

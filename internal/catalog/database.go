@@ -74,14 +74,11 @@ func (s *Snapshot) ForDatabase(database object.OID) *Snapshot {
 	if s.unrestricted != nil {
 		s = s.unrestricted
 	}
-	others := func(c Schema) bool {
-		return c.Database != database && (c.Database != 0 || c.ID == PublicSchema || c.ID >= FirstOID)
-	}
-	if database == 0 && !slices.ContainsFunc(s.Schemas, others) {
+	if database == 0 && s.Schemas.byDatabase.Get(0).Len() == s.Schemas.Len() {
 		return s
 	}
 	in := *s
 	in.Database, in.unrestricted = database, s
-	in.Schemas = slices.DeleteFunc(slices.Clone(s.Schemas), others)
+	in.Schemas.database, in.Schemas.restricted = database, true
 	return &in
 }

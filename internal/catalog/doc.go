@@ -5,7 +5,7 @@
 // immutable values. A Snapshot is the whole catalog at one position in that log. A partition rejects a command that
 // was planned against a different version of the table's descriptor.
 //
-// Snapshots share their tables, definitions and entries (see Objects). Code that runs for every statement or schema change
+// Snapshots share their schemas, tables, definitions and entries (see SchemaSet and Objects). Code that runs for every statement or schema change
 // must use the indexes of Objects instead of iterating over a whole map.
 //
 // The owner, privileges and comments of a catalog object are in its Entry, which the oracle stores separately from

@@ -189,10 +189,7 @@ func systemEntry(id object.OID, c ObjectClass) *Entry {
 // All databases share the entry of a system schema, but each can replace its privileges. The result has those of the snapshot's
 // database, so it must be stored with SetSystemSchemaACL.
 func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
-	e := s.Entries.Get(id)
-	if e == nil {
-		e = systemEntry(id, c)
-	}
+	e := s.SharedEntry(id, c)
 	if !IsSystemSchema(id) {
 		return e
 	}
@@ -203,6 +200,14 @@ func (s *Snapshot) Entry(id object.OID, c ObjectClass) *Entry {
 		}
 	}
 	return e
+}
+
+// SharedEntry is like Snapshot.Entry, but ignores the privileges that a database has on a system schema.
+func (o *Objects) SharedEntry(id object.OID, c ObjectClass) *Entry {
+	if e := o.Entries.Get(id); e != nil {
+		return e
+	}
+	return systemEntry(id, c)
 }
 
 // IsSystemSchema reports whether id is a schema that all databases have, and in which nothing can be created or changed.

@@ -43,8 +43,8 @@ func (s *Snapshot) Extension(name string) *Definition {
 	if name == plpgsqlExtension.Name {
 		return &plpgsqlExtension
 	}
-	for i := range s.Schemas {
-		if d := s.Definition(QualifiedName{Schema: s.Schemas[i].ID, Name: name, Space: ExtensionNames}); d != nil {
+	for _, d := range s.definitionsWith(term{kind: isExtension, name: name}) {
+		if s.SchemaByID(d.Schema) != nil {
 			return d
 		}
 	}

@@ -84,16 +84,16 @@ func (o LimitOverrides) Set(group KeyDigest, l GroupLimits) {
 	}
 }
 
-// overrides returns the number of placement groups that have their own limits.
-func (l *LimitSet) overrides() int { return len(l.ByUser) + len(l.ByPolicy) }
+// Overrides returns the number of placement groups that have their own limits.
+func (l *LimitSet) Overrides() int { return len(l.ByUser) + len(l.ByPolicy) }
 
 // IsEmpty reports whether the set has no limits.
-func (l *LimitSet) IsEmpty() bool { return l.Default == GroupLimits{} && l.overrides() == 0 }
+func (l *LimitSet) IsEmpty() bool { return l.Default == GroupLimits{} && l.Overrides() == 0 }
 
 // Of returns the limits that apply to a placement group. A field is 0 if there is no limit.
 func (l *LimitSet) Of(group object.ID) GroupLimits {
 	limits := l.Default
-	if l.overrides() > 0 {
+	if l.Overrides() > 0 {
 		digest := DigestOf(group)
 		limits = l.ByUser[digest].Or(l.ByPolicy[digest]).Or(limits)
 	}
@@ -116,7 +116,7 @@ func (s *Snapshot) LimitHolder(g *Table) *Entry {
 
 // LimitsOf returns the limits that apply to the placement groups with a PlacementGroup.ID. The caller must not modify its maps.
 func (s *Snapshot) LimitsOf(kind object.TableID) LimitSet {
-	g := s.Groups[kind]
+	g := s.Groups.Get(kind)
 	if g == nil {
 		return LimitSet{}
 	}
@@ -160,7 +160,7 @@ func (e *Entry) ChangeLimits(name string, edit func(*LimitSet)) (EntryChange, er
 	switch {
 	case l.Default == old.Default && l.Policy == old.Policy && maps.Equal(l.ByUser, old.ByUser) && maps.Equal(l.ByPolicy, old.ByPolicy):
 		return EntryChange{}, nil
-	case l.overrides() > maxLimitedGroups:
+	case l.Overrides() > maxLimitedGroups:
 		return EntryChange{}, pgerror.New(pgerror.ProgramLimitExceeded, "at most %d placement groups of one name can have their own limits", maxLimitedGroups).
 			WithHint("Make the most common limits the default, with LIMIT GROUP without WHERE.")
 	case l.IsEmpty():

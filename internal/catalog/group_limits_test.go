@@ -20,7 +20,7 @@ func TestLimitsOf(t *testing.T) {
 	s := new(Snapshot)
 	s.SetTables(map[object.TableID]*Table{table.ID: table})
 	s.DeriveGroups(new(Snapshot))
-	g := s.Groups[kind]
+	g := s.Groups.Get(kind)
 	edit := func(l *LimitSet) {
 		l.Default, l.Policy = GroupLimits{Size: 1, Rate: 1}, "plans"
 		l.ByPolicy.Set(DigestOf(ada), GroupLimits{Size: 2, Rate: 2})

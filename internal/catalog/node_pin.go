@@ -150,7 +150,7 @@ func (c *Cluster) allowsDedicated(t *Table, id object.ID, p object.PartitionID) 
 // CanDedicate reports whether a partition with the limits of p could be dedicated to a placement group on a node: the
 // rules of its tables allow the partition, and the node has the labels that the partition requires.
 func (s *Snapshot) CanDedicate(group object.ID, name object.NodeID, p *Partition) bool {
-	t, node := s.Groups[group.Table()], s.Cluster.Node(name)
+	t, node := s.Groups.Get(group.Table()), s.Cluster.Node(name)
 	if t == nil || node == nil || !node.Satisfies(p.Require) {
 		return false
 	}

@@ -9,17 +9,20 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 )
 
+// TableMap holds descriptors by their IDs.
+type TableMap = persistent.Map[object.TableID, *Table]
+
 // Objects holds the tables, definitions and entries of a catalog, with indexes over them. The zero value is empty.
 //
 // Assigning an Objects copies it in constant time, and changing the copy does not affect the original. Read the maps
 // directly, but change them only through the methods, which maintain the indexes.
 type Objects struct {
-	Tables       persistent.Map[object.TableID, *Table]
+	Tables       TableMap
 	TablesByName persistent.Map[QualifiedName, *Table]
 	TablesByOID  persistent.Map[object.OID, *Table] // the OID is stable, unlike the ID
 	// GroupedTables holds the tables that have placement groups, and FencedTables those that are fenced.
-	GroupedTables persistent.Map[object.TableID, *Table]
-	FencedTables  persistent.Map[object.TableID, *Table]
+	GroupedTables TableMap
+	FencedTables  TableMap
 	Entries       persistent.Map[object.OID, *Entry] // see Snapshot.Entry
 	// Definitions holds the sequences, types, routines, extensions and databases by OID. DefinitionOIDs maps their
 	// names to these OIDs.
@@ -29,7 +32,6 @@ type Objects struct {
 	tableIndex      termIndex[object.TableID]
 	definitionIndex termIndex[object.OID]
 	overloads       persistent.Map[QualifiedName, []*Definition] // in OID order
-	size            int
 }
 
 // TableByOID returns the table with the given OID, or nil if there is none.
@@ -41,13 +43,9 @@ func (o *Objects) PutTable(t *Table) {
 	if old := o.TableByOID(t.OID); old != nil && old.ID != t.ID && t.OID != 0 {
 		o.RemoveTable(old)
 	}
-	if old := o.Tables.Get(t.ID); old != nil {
-		o.size -= old.Size()
-		if old.FullName() != t.FullName() || old.OID != t.OID || old.Grouped() != t.Grouped() {
-			o.unlistTable(old)
-		}
+	if old := o.Tables.Get(t.ID); old != nil && (old.FullName() != t.FullName() || old.OID != t.OID || old.Grouped() != t.Grouped()) {
+		o.unlistTable(old)
 	}
-	o.size += t.Size()
 	o.tableIndex.set(t.ID, t.terms())
 	o.PutTableVersion(t)
 }
@@ -76,7 +74,6 @@ func (o *Objects) RemoveTable(t *Table) {
 	o.unlistTable(t)
 	o.Tables.Delete(t.ID)
 	o.tableIndex.set(t.ID, nil)
-	o.size -= t.Size()
 }
 
 // unlistTable removes t from the maps other than Tables.
@@ -107,7 +104,6 @@ func (o *Objects) PutDefinition(d *Definition) {
 	o.Definitions.Set(d.OID, d)
 	o.DefinitionOIDs.Set(d.FullName(), d.OID)
 	o.definitionIndex.set(d.OID, d.terms())
-	o.size += d.size()
 	if name, ok := d.overloadedName(); ok {
 		list := append(o.Overloads(name), d)
 		slices.SortFunc(list, compareDefinitions)
@@ -124,12 +120,11 @@ func (o *Objects) RemoveDefinition(id object.OID) {
 	}
 }
 
-// unlistDefinition removes the name and the size of d.
+// unlistDefinition removes the names of d.
 func (o *Objects) unlistDefinition(d *Definition) {
 	if o.DefinitionOIDs.Get(d.FullName()) == d.OID {
 		o.DefinitionOIDs.Delete(d.FullName())
 	}
-	o.size -= d.size()
 	if name, ok := d.overloadedName(); ok {
 		if list := slices.DeleteFunc(slices.Clone(o.Overloads(name)), func(x *Definition) bool { return x == d }); len(list) > 0 {
 			o.overloads.Set(name, list)
@@ -140,16 +135,10 @@ func (o *Objects) unlistDefinition(d *Definition) {
 }
 
 // PutEntry adds or replaces an entry.
-func (o *Objects) PutEntry(e *Entry) {
-	o.size += e.size() - o.Entries.Get(e.OID).size()
-	o.Entries.Set(e.OID, e)
-}
+func (o *Objects) PutEntry(e *Entry) { o.Entries.Set(e.OID, e) }
 
 // RemoveEntry removes an entry, if it exists.
-func (o *Objects) RemoveEntry(id object.OID) {
-	o.size -= o.Entries.Get(id).size()
-	o.Entries.Delete(id)
-}
+func (o *Objects) RemoveEntry(id object.OID) { o.Entries.Delete(id) }
 
 // IsShadow reports whether e belongs to a shadow table or its schema. Such an entry is a copy that an online rewrite will
 // discard, so it does not keep a role from being dropped.

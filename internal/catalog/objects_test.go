@@ -43,7 +43,7 @@ func TestIndexesFollowChanges(t *testing.T) {
 	now.SetTables(nil)
 	now.RemoveDefinition(sequence)
 	now.RemoveEntry(1)
-	if now.Objects != (Objects{}) || old.Size() == 0 {
+	if now.Objects != (Objects{}) || old.Entries.Len() == 0 {
 		t.Errorf("an emptied catalog holds %+v", now.Objects)
 	}
 }

@@ -93,11 +93,10 @@ func (t *Table) PlacementOptions() map[string]string {
 // Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
 // if every fenced member table has one.
 func (o *Objects) describeGroups(id object.TableID) *Table {
-	members := o.tablesWith(term{kind: inPlacementGroups, oid: object.OID(id)})
+	members := o.GroupTables(id)
 	if members == nil {
 		return nil
 	}
-	slices.SortFunc(members, compareMembers)
 	g := *members[0]
 	g.ID = id
 	for _, t := range members[1:] {
@@ -115,45 +114,33 @@ func (s *Snapshot) DeriveGroups(old *Snapshot) {
 }
 
 // UpdateGroups returns Snapshot.Groups and Snapshot.GroupedEntries for o, given their values for the grouped tables before. It
-// derives only the descriptors that have changed, because schema groups may have thousands of tables. It does not modify its
-// arguments.
-func (o *Objects) UpdateGroups(before persistent.Map[object.TableID, *Table], oldGroups, oldEntries map[object.TableID]*Table) (groups, entries map[object.TableID]*Table) {
-	groups, entries = maps.Clone(oldGroups), maps.Clone(oldEntries)
-	changed, added := make(map[object.TableID]bool), make(map[object.TableID]*Table)
+// derives only the descriptors that have changed, because schema groups may have thousands of tables.
+func (o *Objects) UpdateGroups(before, groups, entries TableMap) (newGroups, newEntries TableMap) {
+	changed := make(map[object.TableID]bool)
+	var added []*Table
 	for old, t := range persistent.Diff(before, o.GroupedTables) {
 		if old != nil {
 			changed[old.Placement.Group.ID] = true
-			delete(groups, old.Placement.Group.ID)
 			for i := range old.Indexes {
-				delete(entries, old.Indexes[i].Entries)
+				entries.Delete(old.Indexes[i].Entries)
 			}
 		}
 		if t != nil {
 			changed[t.Placement.Group.ID] = true
-			for _, e := range t.EntryTablesInGroups() {
-				added[e.ID] = e
-			}
+			added = append(added, t.EntryTablesInGroups()...)
 		}
 	}
-	described := make(map[object.TableID]*Table)
+	for _, e := range added {
+		entries.Set(e.ID, e)
+	}
 	for id := range changed {
 		if g := o.describeGroups(id); g != nil {
-			described[id] = g
+			groups.Set(id, g)
+		} else {
+			groups.Delete(id)
 		}
 	}
-	return union(groups, described), union(entries, added)
-}
-
-// union adds the descriptors of b to a, which may be nil. It returns nil if both are empty.
-func union(a, b map[object.TableID]*Table) map[object.TableID]*Table {
-	switch {
-	case len(a)+len(b) == 0:
-		return nil
-	case len(a) == 0:
-		return b
-	}
-	maps.Copy(a, b)
-	return a
+	return groups, entries
 }
 
 // merge tightens r so that it also enforces the other set of rules. If the two sets require different values for the
@@ -180,7 +167,7 @@ func (r *PlacementRules) merge(other *PlacementRules) {
 // groups. t may contain uncommitted changes that are not in s.
 func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok bool) {
 	why, ok = s.Cluster.Allows(t, id, p)
-	if g := s.Groups[t.Placement.Group.ID]; ok && g != nil {
+	if g := s.Groups.Get(t.Placement.Group.ID); ok && g != nil {
 		return s.Cluster.Allows(g, id, p)
 	}
 	return why, ok
@@ -188,13 +175,8 @@ func (s *Snapshot) Allows(t *Table, id object.ID, p *Partition) (why string, ok 
 
 // GroupTables returns the tables that have the given PlacementGroup.ID, sorted by ID. The tables that the placement policy
 // cannot read come last: first those that lack its column, and then the following tables.
-func GroupTables(tables persistent.Map[object.TableID, *Table], group object.TableID) []*Table {
-	var members []*Table
-	for t := range tables.Values() {
-		if t.Grouped() && t.Placement.Group.ID == group {
-			members = append(members, t)
-		}
-	}
+func (o *Objects) GroupTables(group object.TableID) []*Table {
+	members := o.tablesWith(term{kind: inPlacementGroups, oid: object.OID(group)})
 	slices.SortFunc(members, compareMembers)
 	return members
 }
@@ -239,23 +221,28 @@ func (t *Table) LacksColumnOf(p *Placement) bool {
 	return name != "" && !slices.ContainsFunc(t.Columns, func(c Column) bool { return c.HasName(name) })
 }
 
+// TablesWithGroupName returns the tables of a schema that have the given PlacementGroup.Name, sorted by OID.
+func (o *Objects) TablesWithGroupName(n QualifiedName) []*Table {
+	return o.tablesWith(term{kind: hasGroupName, oid: n.Schema, name: n.Name})
+}
+
 // TablesByGroupName returns the GroupTables of the placement groups that have the given name in a schema. The last
 // argument is the ID of a table to ignore. Following tables alone do not keep a name in use.
 //
 // In release 0.2.0 and earlier, concurrent statements may have created tables with the same group name but different values of
 // PlacementGroup.ID. The result then includes only the tables that have the same PlacementGroup.ID as the oldest
 // one.
-func TablesByGroupName(tables persistent.Map[object.TableID, *Table], schema object.OID, name string, except object.TableID) []*Table {
+func (o *Objects) TablesByGroupName(schema object.OID, name string, except object.TableID) []*Table {
 	var oldest *Table
-	for t := range tables.Values() {
-		if t.Grouped() && t.Placement.Follow == 0 && t.ID != except && t.Schema == schema && t.Placement.Group.Name == name && (oldest == nil || t.ID < oldest.ID) {
+	for _, t := range o.TablesWithGroupName(QualifiedName{Schema: schema, Name: name}) {
+		if t.Placement.Follow == 0 && t.ID != except && (oldest == nil || t.ID < oldest.ID) {
 			oldest = t
 		}
 	}
 	if oldest == nil {
 		return nil
 	}
-	return slices.DeleteFunc(GroupTables(tables, oldest.Placement.Group.ID), func(t *Table) bool { return t.ID == except })
+	return slices.DeleteFunc(o.GroupTables(oldest.Placement.Group.ID), func(t *Table) bool { return t.ID == except })
 }
 
 // PlacementDescriptor returns the descriptor that governs the placement of objects with the given table ID or
@@ -264,18 +251,18 @@ func (s *Snapshot) PlacementDescriptor(id object.TableID) *Table {
 	if t := s.Tables.Get(id); t != nil {
 		return t
 	}
-	return cmp.Or(s.Groups[id], s.GroupedEntries[id])
+	return cmp.Or(s.Groups.Get(id), s.GroupedEntries.Get(id))
 }
 
 // DirectoryID is like Table.DirectoryID, for an object of any table.
 func (s *Snapshot) DirectoryID(id object.ID) object.ID {
-	if s.Groups == nil {
+	if s.Groups.Len() == 0 {
 		return id
 	}
 	if t := s.Tables.Get(id.Table()); t != nil {
 		return t.DirectoryID(id)
 	}
-	if t := s.GroupedEntries[id.Table()]; t != nil {
+	if t := s.GroupedEntries.Get(id.Table()); t != nil {
 		return t.DirectoryID(id)
 	}
 	return id

@@ -66,7 +66,7 @@ func TestDirectoryID(t *testing.T) {
 	if s := groups[9].Slot(group); s != message.Slot(idOf(t, message, a, datum.NewInt(7))) || s != member.Slot(idOf(t, member, a)) {
 		t.Error("a placement group and its rows have different slots")
 	}
-	if list := GroupTables(tables, 9); len(list) != 2 || list[0] != message || list[1] != member {
+	if list := snapshotOf(tables).GroupTables(9); len(list) != 2 || list[0] != message || list[1] != member {
 		t.Errorf("the placement group's tables are %v", list)
 	}
 	want := map[string]string{"p.x": "1", GroupOption: "a", GroupNameOption: "g"}
@@ -85,7 +85,7 @@ func TestSharedPlacementGroupCombinesRules(t *testing.T) {
 		t.Errorf("the combined rules are %+v, from %+v and %+v", r, first.Rules, second.Rules)
 	}
 	first.Rules.Require = map[string]string{"region": "us"}
-	s := &Snapshot{Groups: groupsOf(tables)}
+	s := snapshotOf(tables)
 	for table := range tables.Values() {
 		if _, ok := s.Allows(table, "", &Partition{PartitionLimits: PartitionLimits{Labels: table.Rules.Require}}); ok {
 			t.Errorf("a partition accepts placement groups that only table %d allows there", table.ID)
@@ -101,10 +101,14 @@ func tablesByID(list ...*Table) (tables persistent.Map[object.TableID, *Table]) 
 }
 
 func groupsOf(tables persistent.Map[object.TableID, *Table]) map[object.TableID]*Table {
-	var s Snapshot
+	return maps.Collect(snapshotOf(tables).Groups.All())
+}
+
+func snapshotOf(tables TableMap) *Snapshot {
+	s := new(Snapshot)
 	for t := range tables.Values() {
 		s.PutTable(t)
 	}
 	s.DeriveGroups(new(Snapshot))
-	return s.Groups
+	return s
 }

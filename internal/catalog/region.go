@@ -182,7 +182,7 @@ func (c *Cluster) MayRecord(node object.NodeID, t *Table, id object.ID) bool {
 // RegionTable returns the descriptor whose rules decide the region of the objects of t: t itself, or that of its
 // placement groups if only other member tables require a region.
 func (s *Snapshot) RegionTable(t *Table) *Table {
-	if g := s.Groups[t.Placement.Group.ID]; g != nil && !t.Rules.RequiresRegion() && g.Rules.RequiresRegion() {
+	if g := s.Groups.Get(t.Placement.Group.ID); g != nil && !t.Rules.RequiresRegion() && g.Rules.RequiresRegion() {
 		return g
 	}
 	return t

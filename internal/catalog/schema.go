@@ -1,8 +1,6 @@
 package catalog
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/object"
@@ -76,36 +74,12 @@ func (s *Snapshot) Relation(schema, name string) *Table {
 // FullName returns the schema's unique name, which is qualified by its database.
 func (s *Schema) FullName() QualifiedName { return QualifiedName{Schema: s.Database, Name: s.Name} }
 
-// compareSchema orders schemas by name and then by database.
-func compareSchema(s Schema, n QualifiedName) int {
-	return cmp.Or(strings.Compare(s.Name, n.Name), cmp.Compare(s.Database, n.Schema))
-}
-
-// HasSchema reports whether a schema with the full name n exists. See Schema.FullName.
-func (s *Snapshot) HasSchema(n QualifiedName) bool {
-	_, found := slices.BinarySearchFunc(s.Schemas, n, compareSchema)
-	return found
-}
-
 // Schema returns the schema with the given name, or nil if there is none.
 func (s *Snapshot) Schema(name string) *Schema {
-	at, _ := slices.BinarySearchFunc(s.Schemas, QualifiedName{Name: name}, compareSchema)
-	if at == len(s.Schemas) || s.Schemas[at].Name != name || s.Schemas[at].Database != 0 && s.Schemas[at].Database != s.Database {
-		return nil
+	if found := s.Schemas.Named(QualifiedName{Name: name}); found != nil || s.Database == 0 {
+		return found
 	}
-	return &s.Schemas[at]
-}
-
-// WithSchema returns a copy of schemas with s added, replacing any schema with the same ID.
-func WithSchema(schemas []Schema, s Schema) []Schema {
-	schemas = WithoutSchema(schemas, s.ID)
-	at, _ := slices.BinarySearchFunc(schemas, s.FullName(), compareSchema)
-	return slices.Insert(schemas, at, s)
-}
-
-// WithoutSchema returns a copy of schemas without the schema id.
-func WithoutSchema(schemas []Schema, id object.OID) []Schema {
-	return slices.DeleteFunc(slices.Clone(schemas), func(s Schema) bool { return s.ID == id })
+	return s.Schemas.Named(QualifiedName{Schema: s.Database, Name: name})
 }
 
 // SchemaName returns the name of a schema, or "" if it does not exist.
@@ -117,12 +91,7 @@ func (s *Snapshot) SchemaName(id object.OID) string {
 }
 
 // SchemaByID returns the schema with the given OID, or nil if there is none.
-func (s *Snapshot) SchemaByID(id object.OID) *Schema {
-	if i := slices.IndexFunc(s.Schemas, func(c Schema) bool { return c.ID == id }); i >= 0 {
-		return &s.Schemas[i]
-	}
-	return nil
-}
+func (s *Snapshot) SchemaByID(id object.OID) *Schema { return s.Schemas.Get(id) }
 
 // IsStaged reports whether a schema, which may be nil, belongs to an unfinished restore or rewrite. Its database does not exist yet.
 // The rows of its tables are incomplete, so jobs must not change these tables.
@@ -147,6 +116,8 @@ func (s *Snapshot) Temporary(t *Table) bool { return s.TemporarySchema(t.Schema)
 
 // TemporarySchema reports whether id is the temporary schema of some session.
 func (s *Snapshot) TemporarySchema(id object.OID) bool {
-	schema := s.SchemaByID(id)
-	return schema != nil && strings.HasPrefix(schema.Name, TemporaryPrefix)
+	return s.SchemaByID(id).IsTemporary()
 }
+
+// IsTemporary reports whether s, which may be nil, is the temporary schema of some session.
+func (s *Schema) IsTemporary() bool { return s != nil && strings.HasPrefix(s.Name, TemporaryPrefix) }

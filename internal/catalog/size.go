@@ -1,49 +1,5 @@
 package catalog
 
-// Size estimates the total size of all descriptors, entries and roles in bytes.
-func (s *Snapshot) Size() int {
-	size := s.size
-	for i := range s.Roles {
-		r := &s.Roles[i]
-		size += len(r.Name) + len(r.Secret) + 8*len(r.MemberOf) + len(r.Comment)
-	}
-	return size
-}
-
-func (d *Definition) size() int {
-	size := len(d.Name)
-	if p := d.Publication; p != nil {
-		size += 16*len(p.Tables) + 8*len(p.Schemas)
-	}
-	if d.Routine != nil {
-		size += d.Routine.Size()
-	}
-	if d.Domain != nil {
-		size += d.Domain.Size()
-	}
-	if d.Enum != nil {
-		for i := range d.Enum.Values {
-			size += 8 + len(d.Enum.Values[i].Label)
-		}
-	}
-	return size
-}
-
-// size returns 0 if e is nil.
-func (e *Entry) size() int {
-	if e == nil {
-		return 0
-	}
-	size := 16*len(e.ACL) + 48*e.Limits.overrides()
-	for _, list := range e.Columns {
-		size += 16 * len(list)
-	}
-	for i := range e.Comments {
-		size += len(e.Comments[i].Name) + len(e.Comments[i].Text)
-	}
-	return size
-}
-
 // Size estimates the size of a table's definition in bytes.
 func (t *Table) Size() int {
 	size := len(t.Name) + len(t.KeyName)

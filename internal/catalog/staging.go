@@ -13,9 +13,11 @@ type StagingStep struct {
 	RemovedTables  []object.TableID // must be held
 	// Positions holds the positions of the sequences in Definitions, keyed by the OID of the sequence.
 	Positions map[object.OID]SequencePosition
+	// Schemas are added to the catalog, or replace those with the same IDs.
+	Schemas        []Schema
+	RemovedSchemas []object.OID
 	// Each of these lists replaces the catalog's list, unless it is nil. A role is stored only if its Version differs
 	// from the catalog's.
-	Schemas  []Schema
 	Roles    []Role
 	Settings []Setting
 	// Policies lists placement policies to add. Partitions lists partitions whose limits are replaced.

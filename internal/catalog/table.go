@@ -261,7 +261,7 @@ type Partition struct {
 type Snapshot struct {
 	Version uint64
 	Objects
-	Schemas []Schema // sorted by name
+	Schemas SchemaSet
 	// Database is the database that Schemas is restricted to (see ForDatabase). It is 0 for the initial database
 	// and for an unrestricted snapshot.
 	Database     object.OID
@@ -273,8 +273,8 @@ type Snapshot struct {
 	Settings     []Setting         // session defaults of roles and databases
 	// Slots maps each hash slot to its partition and the version of that assignment.
 	Slots []object.Location // the length is object.NumHashSlots
-	// Groups has a descriptor for each PlacementGroup.ID (see describeGroups). It is nil if no table has placement groups.
-	Groups map[object.TableID]*Table
-	// GroupedEntries holds the EntryTablesInGroups of all tables, or is nil if there are none.
-	GroupedEntries map[object.TableID]*Table
+	// Groups has a descriptor for each PlacementGroup.ID (see describeGroups).
+	Groups TableMap
+	// GroupedEntries holds the EntryTablesInGroups of all tables.
+	GroupedEntries TableMap
 }

@@ -27,6 +27,8 @@ const (
 	hasEntryTable                     // oid is the ID of the entry table of a global index
 	inPlacementGroups                 // oid is a PlacementGroup.ID
 	isSubtableOf                      // oid is Subtable.Parent
+	hasGroupName                      // oid and name are the schema and the PlacementGroup.Name
+	isExtension                       // name is that of an extension
 )
 
 func compareTerms(a, b term) int {
@@ -67,7 +69,7 @@ func (x *termIndex[ID]) set(id ID, terms []term) {
 	if len(terms) == 0 {
 		x.terms.Delete(id)
 	} else {
-		x.terms.Set(id, terms)
+		x.terms.Set(id, slices.Clone(terms)) // without the spare capacity
 	}
 }
 
@@ -79,6 +81,9 @@ func (t *Table) terms() []term {
 	}
 	if t.Grouped() {
 		l = append(l, term{kind: inPlacementGroups, oid: object.OID(t.Placement.Group.ID)})
+	}
+	if name := t.Placement.Group.Name; t.Grouped() && name != "" {
+		named(hasGroupName, name)
 	}
 	if t.Subtable != nil {
 		l = append(l, term{kind: isSubtableOf, oid: t.Subtable.Parent})
@@ -127,6 +132,8 @@ func (d *Definition) terms() []term {
 	}
 	l.addOIDs(d.Dependencies()...)
 	switch {
+	case d.Class == ExtensionClass:
+		l = append(l, term{kind: isExtension, name: d.Name})
 	case d.Sequence != nil:
 		l.addOIDs(d.Sequence.Owner.Table)
 	case d.Composite != nil:

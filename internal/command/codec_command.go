@@ -406,7 +406,7 @@ func AppendTable(dst []byte, t *catalog.Table) []byte {
 }
 
 func (r *reader) table() *catalog.Table {
-	t, err := decodeSharedTable(r.Bytes())
+	t, err := DecodeSharedTable(r.Bytes())
 	if err != nil {
 		r.Reject("table descriptor: " + err.Error())
 		return nil

@@ -1,10 +1,12 @@
 package command
 
 import (
+	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"hash/crc32"
-	"sync/atomic"
+	"runtime"
+	"sync"
+	"weak"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -39,25 +41,38 @@ func DecodeTable(b []byte) (*catalog.Table, error) {
 	return t, nil
 }
 
-// recentTables remembers the descriptors that were last decoded from commands, by the hash of their encoding. A node
-// decodes each InstallTable when it sends it and when it applies it, once for every partition. That would be a fifth of
-// the cost of a schema change. The partitions also share the memory of the descriptor.
-var recentTables [16]atomic.Pointer[decodedTable]
+// sharedTables has the decoded descriptors that are still in use, by the hash of their encoding. Each partition of a node may have the
+// descriptor of every table, and a node decodes each InstallTable both when it sends it and when it applies it.
+var sharedTables = struct {
+	sync.Mutex
+	byHash map[[sha256.Size]byte]weak.Pointer[catalog.Table]
+}{byHash: make(map[[sha256.Size]byte]weak.Pointer[catalog.Table])}
 
-type decodedTable struct {
-	text  string
-	table *catalog.Table
-}
-
-// decodeSharedTable is like DecodeTable, but may return the same descriptor to several callers.
-func decodeSharedTable(b []byte) (*catalog.Table, error) {
-	slot := &recentTables[crc32.ChecksumIEEE(b)%uint32(len(recentTables))]
-	if known := slot.Load(); known != nil && known.text == string(b) {
-		return known.table, nil
+// DecodeSharedTable is like DecodeTable, but returns the same descriptor to all callers that pass the same encoding.
+func DecodeSharedTable(b []byte) (*catalog.Table, error) {
+	hash := sha256.Sum256(b)
+	sharedTables.Lock()
+	t := sharedTables.byHash[hash].Value()
+	sharedTables.Unlock()
+	if t != nil {
+		return t, nil
 	}
 	t, err := DecodeTable(b)
-	if err == nil {
-		slot.Store(&decodedTable{string(b), t})
+	if err != nil {
+		return nil, err
 	}
-	return t, err
+	sharedTables.Lock()
+	defer sharedTables.Unlock()
+	sharedTables.byHash[hash] = weak.Make(t)
+	runtime.AddCleanup(t, forgetSharedTable, hash)
+	return t, nil
+}
+
+// forgetSharedTable runs after a descriptor was freed. The same encoding may have been decoded again since then.
+func forgetSharedTable(hash [sha256.Size]byte) {
+	sharedTables.Lock()
+	defer sharedTables.Unlock()
+	if sharedTables.byHash[hash].Value() == nil {
+		delete(sharedTables.byHash, hash)
+	}
 }

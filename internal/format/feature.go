@@ -185,6 +185,10 @@ var AllAccents = Feature{14}
 // LockLeases makes a claim of table locks wait for the lease of a node that does not respond.
 var LockLeases = Feature{14}
 
+// LargeCatalogs sends and saves changes of the catalog in pieces, lists only the changed schemas in them, and replaces the caps
+// on tables, schemas and definitions with a memory budget.
+var LargeCatalogs = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -24,13 +24,16 @@ type CatalogDelta struct {
 	Policies []catalog.PlacementPolicy `json:"policies,omitzero"`
 	Roles    []catalog.Role            `json:"roles,omitzero"`    // complete list; nil if unchanged
 	Settings []catalog.Setting         `json:"settings,omitzero"` // complete list; nil if unchanged
-	Schemas  []catalog.Schema          `json:"schemas,omitzero"`  // complete list; nil if unchanged
+	Schemas  []catalog.Schema          `json:"schemas,omitzero"`  // complete list, or nil; see SchemaChanges
 	// Entries lists the new and changed catalog entries, and RemovedEntries the deleted ones.
 	Entries        []*catalog.Entry `json:"entries,omitempty"`
 	RemovedEntries []object.OID     `json:"disowned,omitempty"`
 	// Definitions lists the new and changed definitions, and RemovedDefinitions the deleted ones.
 	Definitions        []*catalog.Definition `json:"definitions,omitempty"`
 	RemovedDefinitions []object.OID          `json:"undefined,omitempty"`
+	// ChangedSchemas and RemovedSchemas take the place of Schemas, unless the delta is full. They need format.LargeCatalogs.
+	ChangedSchemas []catalog.Schema `json:"changed_schemas,omitempty"`
+	RemovedSchemas []object.OID     `json:"removed_schemas,omitempty"`
 }
 
 // DiffCatalogs returns the delta that turns old into next. If old is nil, it returns a full delta.
@@ -73,8 +76,10 @@ func DiffCatalogs(old, next *catalog.Snapshot) *CatalogDelta {
 	if old == nil || !slices.EqualFunc(old.Roles, next.Roles, sameRole) {
 		d.Roles = append([]catalog.Role{}, next.Roles...)
 	}
-	if old == nil || !slices.Equal(old.Schemas, next.Schemas) {
-		d.Schemas = append([]catalog.Schema{}, next.Schemas...)
+	if old == nil {
+		d.Schemas = next.Schemas.Sorted()
+	} else {
+		d.setSchemas(old.Schemas, next.Schemas, &next.Cluster)
 	}
 	if old == nil || !slices.Equal(old.Settings, next.Settings) {
 		d.Settings = append([]catalog.Setting{}, next.Settings...)
@@ -82,10 +87,33 @@ func DiffCatalogs(old, next *catalog.Snapshot) *CatalogDelta {
 	return d
 }
 
+// setSchemas records the difference between two sets of schemas, in the form that all nodes of the cluster can read.
+func (d *CatalogDelta) setSchemas(before, after catalog.SchemaSet, cluster *catalog.Cluster) {
+	changed, removed := catalog.DiffSchemas(before, after)
+	if cluster.Has(format.LargeCatalogs) {
+		d.ChangedSchemas, d.RemovedSchemas = changed, removed
+	} else if len(changed)+len(removed) > 0 {
+		d.Schemas = after.Sorted()
+	}
+}
+
+// SchemaChanges returns the changes that the delta makes to the given schemas, like catalog.DiffSchemas.
+func (d *CatalogDelta) SchemaChanges(before catalog.SchemaSet) (changed []catalog.Schema, removed []object.OID) {
+	if d.Schemas == nil {
+		return d.ChangedSchemas, d.RemovedSchemas
+	}
+	return catalog.DiffSchemas(before, catalog.NewSchemaSet(d.Schemas...))
+}
+
+// Len returns the number of items in the delta's lists.
+func (d *CatalogDelta) Len() int {
+	return len(d.Tables) + len(d.Removed) + len(d.Entries) + len(d.RemovedEntries) + len(d.Definitions) + len(d.RemovedDefinitions) +
+		len(d.Schemas) + len(d.ChangedSchemas) + len(d.RemovedSchemas) + len(d.Policies) + len(d.Roles) + len(d.Settings)
+}
+
 // IsEmpty reports whether the delta changes nothing but the catalog version.
 func (d *CatalogDelta) IsEmpty() bool {
-	objects := len(d.Tables) + len(d.Removed) + len(d.Entries) + len(d.RemovedEntries) + len(d.Definitions) + len(d.RemovedDefinitions)
-	return objects == 0 && !d.Full && d.Slots == nil && d.Cluster == nil && d.Policies == nil && d.Roles == nil && d.Settings == nil && d.Schemas == nil
+	return d.Len() == 0 && !d.Full && d.Slots == nil && d.Cluster == nil && d.Policies == nil && d.Roles == nil && d.Settings == nil && d.Schemas == nil
 }
 
 // samePolicy reports whether two placement policies are identical. Comparing versions suffices because versions are
@@ -133,9 +161,7 @@ func (d *CatalogDelta) Apply(old *catalog.Snapshot) (*catalog.Snapshot, error) {
 	if d.Roles != nil {
 		next.Roles = d.Roles
 	}
-	if d.Schemas != nil {
-		next.Schemas = d.Schemas
-	}
+	next.Schemas.Update(d.SchemaChanges(old.Schemas))
 	if d.Settings != nil {
 		next.Settings = d.Settings
 	}

@@ -138,11 +138,7 @@ func (t *applyContext) entryExists(e *catalog.Entry) bool {
 	case catalog.TableClass:
 		return t.TableByOID(e.OID) != nil
 	case catalog.SchemaClass:
-		for i := range t.schemas {
-			if t.schemas[i].ID == e.OID {
-				return true
-			}
-		}
+		return t.schemaByID(e.OID) != nil
 	case catalog.DatabaseClass:
 		return e.OID == catalog.Database
 	}

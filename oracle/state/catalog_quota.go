@@ -7,29 +7,25 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// All roles share the catalog's capacity. Each non-superuser has a quota, so that no role can exhaust the catalog
-// for the others. The leader checks quotas before it proposes a change, so concurrent changes may together exceed a
-// quota.
+// Every node keeps the catalog in memory, so the catalog has a memory budget. Each non-superuser has a quota, so that no role can
+// exhaust the budget for the others. The leader checks both before it proposes a change, so concurrent changes may together
+// exceed them.
 
 const (
-	// maxCatalogBytes limits the total size of the stored descriptors, which every node keeps in memory.
-	maxCatalogBytes = 128 << 20
-	// maxFencedBytes limits the total descriptor size of the tables that one request drops or claims. For tables
-	// that a request truncates or references in new foreign keys, the lower limit maxPublishedBytes applies, because
-	// one log entry must rewrite all their descriptors.
-	maxFencedBytes = 4 << 20
-	// These constants limit how many sequences one statement may drop together with their tables, restart, or create
-	// for a table's columns. A log entry that reaches one of the limits takes about 15 ms to apply.
-	MaxDroppedSequences   = 6000
-	maxRestartedSequences = 2000
-	MaxNewSequences       = 250
+	// The memory of a table, definition or schema is estimated as objectBytes, plus bytesPerStoredByte for each byte of its stored
+	// descriptor. That covers the indexes, and the copies in the oracle's replica, the node's catalog and a partition.
+	objectBytes        = 3 << 10
+	bytesPerStoredByte = 11
+	// temporaryPercent is the part of the budget that temporary objects may use, even if others have exhausted the budget.
+	temporaryPercent = 12
 	// defaultQuotaPercent is a role's quota if catalog.QuotaSetting is not set.
 	defaultQuotaPercent = 50
-	// restoreQuotaPercent replaces every quota in a RESTORE. The original may have had higher quotas, and its copy may need
+	// restoreQuotaPercent is the part of the budget that a RESTORE may fill. No quota applies to it. The original may have had higher quotas, and its copy may need
 	// more than the whole capacity: OIDs can be longer, and an empty database keeps its schema until the commit.
 	restoreQuotaPercent = 125
 )
@@ -38,25 +34,21 @@ const (
 type catalogUsage [numUsageKinds]int
 
 const (
-	usageTables = iota
-	usageDefinitions
-	usageSchemas
-	usageBytes
+	usageBytes = iota
 	usageSettings
 	usageCatalogTxns
 	numUsageKinds
 )
 
-var catalogLimits = [numUsageKinds]struct {
-	limit int
-	what  string
-}{
-	usageTables:      {MaxTables, "tables and views"},
-	usageDefinitions: {maxDefinitions, "sequences and types"},
-	usageSchemas:     {MaxSchemas, "schemas"},
-	usageBytes:       {maxCatalogBytes, "bytes of descriptors"},
-	usageSettings:    {catalog.MaxSettings, "settings"},
-	usageCatalogTxns: {MaxCatalogTxns, "transactions that change the schema"},
+// Nodes without format.LargeCatalogs reject a command that would exceed these numbers, so all replicas must do the same.
+const (
+	oldMaxTables      = 10000
+	oldMaxSchemas     = 10000
+	oldMaxDefinitions = 40000
+)
+
+func (s *state) reachedOldCap(count, limit int) bool {
+	return count >= limit && !s.cluster.Has(format.LargeCatalogs)
 }
 
 // setDescriptorSize records the stored size of a table descriptor or definition. A size of 0 means that it was
@@ -76,7 +68,9 @@ func (s *state) countUsage(id object.OID, sign int) {
 		return
 	}
 	h := s.usage[e.Owner]
-	h.add(e, s.sizes[id], sign)
+	bytes := sign * objectCost(e, s.sizes[id])
+	h[usageBytes] += bytes
+	s.usedBytes += bytes
 	if s.usage[e.Owner] = h; h == (catalogUsage{}) {
 		delete(s.usage, e.Owner)
 	}
@@ -98,28 +92,40 @@ func (s *state) usageOf(role object.RoleID) catalogUsage {
 	return h
 }
 
-// add adds the usage of the catalog object that e belongs to, or subtracts it if sign is -1 instead of 1. The
-// described argument is the size of the object's descriptor in bytes.
-func (h *catalogUsage) add(e *catalog.Entry, described, sign int) {
-	switch e.Class {
-	case catalog.TableClass:
-		h[usageTables] += sign
-	case catalog.SequenceClass, catalog.TypeClass, catalog.RoutineClass, catalog.OperatorClass, catalog.CollationClass, catalog.PublicationClass,
-		catalog.StatisticsClass:
-		h[usageDefinitions] += sign
-	case catalog.DatabaseClass:
-		h[usageDefinitions] += sign
-		h[usageSchemas] += sign // the public schema, which pg_database_owner owns
-	case catalog.SchemaClass:
-		h[usageSchemas] += sign
-	}
-	h[usageBytes] += sign * (described + entryBytes(e))
+// objectCost estimates the memory of the catalog object that e belongs to. stored is the size of its stored descriptor.
+func objectCost(e *catalog.Entry, stored int) int {
+	return objectBytes + bytesPerStoredByte*stored + entryCopies*entryBytes(e)
 }
+
+// entryCopies is the number of copies that a node has of an entry or a role. Partitions have none.
+const entryCopies = 2
+
+// rolesCost estimates the memory of roles. It counts against the budget, but against no quota.
+func rolesCost(roles ...catalog.Role) (bytes int) {
+	const role, membership, defaults, grant = 200, 8, 50, 16
+	for i := range roles {
+		r := &roles[i]
+		bytes += role + len(r.Secret) + len(r.Comment) + membership*len(r.MemberOf)
+		for _, d := range r.DefaultPrivileges {
+			bytes += defaults + grant*len(d.ACL)
+		}
+	}
+	return entryCopies * bytes
+}
+
+// CatalogBytes returns the estimated memory of the catalog, which counts against the budget.
+func (m *Machine) CatalogBytes() int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.st.catalogBytes()
+}
+
+func (s *state) catalogBytes() int { return s.usedBytes + rolesCost(s.roles...) }
 
 // entryBytes returns the approximate size of a catalog entry.
 func entryBytes(e *catalog.Entry) int {
 	const entry, grant = 100, 50
-	n := entry + grant*len(e.ACL)
+	n := entry + grant*(len(e.ACL)+e.Limits.Overrides())
 	for _, l := range e.Columns {
 		n += grant * len(l)
 	}
@@ -163,6 +169,8 @@ type usageDelta struct {
 	of map[object.RoleID]*catalogUsage
 	// entries holds the catalog entries that the change creates or replaces, possibly with a new owner.
 	entries map[object.OID]*catalog.Entry
+	// unowned is the growth of the roles in bytes.
+	unowned int
 }
 
 func (g *usageDelta) forRole(role object.RoleID) *catalogUsage {
@@ -178,9 +186,9 @@ func (g *usageDelta) forRole(role object.RoleID) *catalogUsage {
 // addEntry accounts for a new or replaced catalog entry.
 func (g *usageDelta) addEntry(e *catalog.Entry) {
 	if old := g.state.Entries.Get(e.OID); old != nil {
-		g.forRole(old.Owner).add(old, g.sizes[e.OID], -1)
+		g.forRole(old.Owner)[usageBytes] -= objectCost(old, g.sizes[e.OID])
 	}
-	g.forRole(e.Owner).add(e, g.sizes[e.OID], 1)
+	g.forRole(e.Owner)[usageBytes] += objectCost(e, g.sizes[e.OID])
 	g.entries[e.OID] = e
 }
 
@@ -190,7 +198,20 @@ func (g *usageDelta) addDescriptor(id object.OID, description any) {
 	if e := g.entries[id]; e != nil {
 		owner = e.Owner
 	}
-	g.forRole(owner)[usageBytes] += encodedSize(description) - g.sizes[id]
+	g.forRole(owner)[usageBytes] += bytesPerStoredByte * (encodedSize(description) - g.sizes[id])
+}
+
+// addTable is addDescriptor for a table. It ignores a change that adds only flags and digits, so that a full catalog still
+// lets a table be truncated or lose a column.
+func (g *usageDelta) addTable(id object.OID, t *catalog.Table) {
+	if old := g.TableByOID(id); old == nil || t.Size() > old.Size() || len(t.Columns) > len(old.Columns) {
+		g.addDescriptor(id, t)
+	}
+}
+
+// addObjects accounts for n new objects, whose descriptors have the given total size.
+func (g *usageDelta) addObjects(owner object.RoleID, n, stored int) {
+	g.forRole(owner)[usageBytes] += n*objectCost(new(catalog.Entry), 0) + bytesPerStoredByte*stored
 }
 
 func encodedSize(description any) int {
@@ -212,17 +233,14 @@ func newSequences(t *catalog.Table) (n int) {
 func (g *usageDelta) addRequest(m *SchemaRequest) {
 	switch {
 	case m.Create != nil:
-		h := g.forRole(m.Create.Owner)
-		h[usageTables]++
-		h[usageDefinitions] += newSequences(m.Create.Table)
-		h[usageBytes] += encodedSize(m.Create.Table)
+		g.addObjects(m.Create.Owner, 1+newSequences(m.Create.Table), encodedSize(m.Create.Table))
 	case m.Alter != nil:
 		if old := g.Tables.Get(m.Alter.Base.ID); old != nil {
-			g.addDescriptor(old.OID, m.Alter.Table)
-			g.forRole(g.ownerOf(old.OID))[usageDefinitions] += newSequences(m.Alter.Table)
+			g.addTable(old.OID, m.Alter.Table)
+			g.addObjects(g.ownerOf(old.OID), newSequences(m.Alter.Table), 0)
 		}
 	case m.Schema != nil && m.Schema.Schema.ID == 0:
-		g.forRole(m.Schema.Owner)[usageSchemas]++
+		g.addObjects(m.Schema.Owner, 1, 0)
 	case m.Definitions != nil:
 		for i := range m.Definitions.Set {
 			d := &m.Definitions.Set[i]
@@ -230,9 +248,7 @@ func (g *usageDelta) addRequest(m *SchemaRequest) {
 				g.addDescriptor(d.OID, d)
 				continue
 			}
-			h := g.forRole(m.Definitions.Owner)
-			h[usageDefinitions]++
-			h[usageBytes] += encodedSize(d)
+			g.addObjects(m.Definitions.Owner, 1, encodedSize(d))
 		}
 	case m.Entries != nil:
 		for i := range m.Entries.Set {
@@ -240,12 +256,16 @@ func (g *usageDelta) addRequest(m *SchemaRequest) {
 		}
 	case m.Roles != nil:
 		g.settings(m.Roles.Settings)
+		for _, r := range m.Roles.Set {
+			g.unowned += rolesCost(r)
+			if i := slices.IndexFunc(g.roles, func(old catalog.Role) bool { return old.ID == r.ID }); i >= 0 {
+				g.unowned -= rolesCost(g.roles[i])
+			}
+		}
 	case m.Claim != nil && m.Claim.First:
 		g.forRole(m.Claim.Role)[usageCatalogTxns]++
 	case m.Prepare != nil:
-		if p := g.catalogTxns[m.Prepare.Txn].withPieces(m.Prepare); p != nil {
-			g.delta(p.Delta)
-		}
+		g.delta(m.Prepare.Delta)
 	}
 }
 
@@ -267,44 +287,145 @@ func (g *usageDelta) delta(d *CatalogDelta) {
 	}
 	for _, id := range d.RemovedEntries {
 		if old := g.state.Entries.Get(id); old != nil {
-			g.forRole(old.Owner).add(old, g.sizes[id], -1)
+			g.forRole(old.Owner)[usageBytes] -= objectCost(old, g.sizes[id])
 		}
 	}
 	for _, t := range d.Tables {
-		g.addDescriptor(t.OID, t)
+		g.addTable(t.OID, t)
+	}
+	if d.Roles != nil {
+		g.unowned += rolesCost(d.Roles...) - rolesCost(g.roles...)
 	}
 	for _, x := range d.Definitions {
 		g.addDescriptor(x.OID, x)
 	}
 }
 
-// CheckCatalogLimits returns an error if a change exceeds a limit, and nil otherwise. The error is 53400 for a
+// CheckCatalogLimits returns an error if a change exceeds a limit, and nil otherwise. budget is in bytes. The error is 53400 for a
 // role's quota and 54000 for a cluster-wide limit.
-func (m *Machine) CheckCatalogLimits(r *SchemaRequest) *pgerror.Error {
+func (m *Machine) CheckCatalogLimits(r *SchemaRequest, budget int) *pgerror.Error {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := &m.st
-	if err := cmp.Or(s.checkFencedBytes(r), s.checkSequenceCount(r)); err != nil {
-		return err
+	if r.Prepare != nil {
+		whole := s.catalogTxns[r.Prepare.Txn].withPieces(r.Prepare)
+		if whole == nil || whole.IsPiece() {
+			return nil
+		}
+		r = &SchemaRequest{Prepare: whole}
 	}
 	g := usageDelta{state: s, of: make(map[object.RoleID]*catalogUsage), entries: make(map[object.OID]*catalog.Entry)}
 	g.addRequest(r)
+	limits := catalogUsage{usageBytes: budget, usageSettings: catalog.MaxSettings, usageCatalogTxns: MaxCatalogTxns}
+	if s.isPrivilegedRestore(r) {
+		return g.checkBudget(s.catalogBytes(), budget, restoreQuotaPercent)
+	}
+	err := cmp.Or(g.checkQuotas(s.usageOf, limits), g.checkBudget(s.catalogBytes(), budget, 100))
+	if err != nil && s.addsOnlyTemporary(r) {
+		used, total := s.temporaryUsage()
+		limits[usageBytes] = budget * temporaryPercent / 100
+		usageOf := func(role object.RoleID) catalogUsage { return catalogUsage{usageBytes: used[role]} }
+		if g.checkQuotas(usageOf, limits) == nil && g.checkBudget(total, budget, temporaryPercent) == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// checkBudget fails if the change would raise used above a percentage of the budget.
+func (g *usageDelta) checkBudget(used, budget, percent int) *pgerror.Error {
+	growth := g.unowned
+	for _, more := range g.of {
+		growth += more[usageBytes]
+	}
+	if growth <= 0 || used+growth <= budget*percent/100 {
+		return nil
+	}
+	return pgerror.New(pgerror.ProgramLimitExceeded, "catalog is full").
+		WithDetail("Tables and other objects use %d kB of the memory budget of %d kB, and the change needs %d kB.", used>>10, budget>>10, growth>>10+1).
+		WithHint("Drop unused objects, or raise limits.catalog or limits.memory on all nodes.")
+}
+
+// checkQuotas fails if the change would take a role beyond its share of one of the limits.
+func (g *usageDelta) checkQuotas(usageOf func(object.RoleID) catalogUsage, limits catalogUsage) *pgerror.Error {
 	for id, more := range g.of {
-		i := slices.IndexFunc(s.roles, func(r catalog.Role) bool { return r.ID == id })
+		i := slices.IndexFunc(g.roles, func(r catalog.Role) bool { return r.ID == id })
 		if i < 0 || slices.Max(more[:]) <= 0 {
 			continue
 		}
-		has, percent := s.usageOf(id), s.quotaPercent(&s.roles[i])
-		if s.isPrivilegedRestore(r) {
-			percent = restoreQuotaPercent
-		}
+		role := &g.roles[i]
+		has, percent := usageOf(id), g.quotaPercent(role)
 		for kind, n := range more {
-			if limit := catalogLimits[kind].limit * percent / 100; n > 0 && has[kind]+n > limit {
-				return errQuotaExceeded(&s.roles[i], kind, limit, percent)
+			exempt := kind == usageBytes && role.Superuser // checkBudget has the better message
+			if limit := limits[kind] * percent / 100; n > 0 && has[kind]+n > limit && !exempt {
+				return errQuotaExceeded(role, kind, limit, percent)
 			}
 		}
 	}
 	return nil
+}
+
+// addsOnlyTemporary reports whether all objects that a request creates or replaces are in temporary schemas.
+func (s *state) addsOnlyTemporary(r *SchemaRequest) bool {
+	d := new(CatalogDelta)
+	switch {
+	case r.Create != nil:
+		d.Tables = append(d.Tables, r.Create.Table)
+	case r.Alter != nil:
+		d.Tables = append(d.Tables, r.Alter.Table)
+	case r.Schema != nil:
+		return r.Schema.Schema.IsTemporary()
+	case r.Definitions != nil:
+		for i := range r.Definitions.Set {
+			d.Definitions = append(d.Definitions, &r.Definitions.Set[i])
+		}
+	case r.Entries != nil:
+		for i := range r.Entries.Set {
+			d.Entries = append(d.Entries, &r.Entries.Set[i])
+		}
+	case r.Prepare != nil && r.Prepare.Delta.Roles == nil:
+		d = r.Prepare.Delta
+	default:
+		return false
+	}
+	snap := s.snapshot()
+	snap.Schemas.Update(d.SchemaChanges(s.schemas))
+	schemaOf := make(map[object.OID]object.OID)
+	for _, t := range d.Tables {
+		schemaOf[t.OID] = t.Schema
+	}
+	for _, x := range d.Definitions {
+		schemaOf[x.OID] = x.Schema
+	}
+	return !slices.ContainsFunc(d.Tables, func(t *catalog.Table) bool { return !snap.Temporary(t) }) &&
+		!slices.ContainsFunc(d.Definitions, func(x *catalog.Definition) bool { return !snap.TemporarySchema(x.Schema) }) &&
+		!slices.ContainsFunc(d.Entries, func(e *catalog.Entry) bool { return !snap.TemporarySchema(cmp.Or(schemaOf[e.OID], snap.SchemaOf(e))) })
+}
+
+// temporaryUsage returns the bytes of the temporary objects, by owner and in total. It visits all schemas, and is needed only
+// after a limit was reached.
+func (s *state) temporaryUsage() (byOwner map[object.RoleID]int, total int) {
+	byOwner = make(map[object.RoleID]int)
+	add := func(id object.OID) {
+		if e := s.Entries.Get(id); e != nil {
+			bytes := objectCost(e, s.sizes[id])
+			byOwner[e.Owner] += bytes
+			total += bytes
+		}
+	}
+	for schema := range s.schemas.All() {
+		if !schema.IsTemporary() {
+			continue
+		}
+		add(schema.ID)
+		for _, t := range s.TablesIn(schema.ID) {
+			add(t.OID)
+		}
+		for _, d := range s.DefinitionsIn(schema.ID) {
+			add(d.OID)
+		}
+	}
+	return byOwner, total
 }
 
 // isPrivilegedRestore reports whether r is a step of a RESTORE. Other staging transactions, which ordinary roles can start,
@@ -318,97 +439,13 @@ func (s *state) isPrivilegedRestore(r *SchemaRequest) bool {
 }
 
 func errQuotaExceeded(role *catalog.Role, kind, limit, percent int) *pgerror.Error {
-	quota := &catalogLimits[kind]
-	if role.Superuser || percent == restoreQuotaPercent {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", quota.limit, quota.what)
+	what := [numUsageKinds]string{
+		usageBytes: "bytes of tables and other objects in the catalog", usageSettings: "settings", usageCatalogTxns: "transactions that change the schema",
+	}[kind]
+	if role.Superuser {
+		return pgerror.New(pgerror.ProgramLimitExceeded, "catalog cannot hold more than %d %s", limit, what)
 	}
-	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, limit, quota.what).
+	return pgerror.New(pgerror.ConfigurationLimitExceeded, "role \"%s\" cannot have more than %d %s", role.Name, limit, what).
 		WithDetail("The role's quota is %d%% of the cluster-wide limit.", percent).
 		WithHint("A superuser can raise the quota with ALTER ROLE ... SET %s = %d.", catalog.QuotaSetting, min(percent+25, 100))
-}
-
-// newParents returns the other tables that the new foreign keys of d reference.
-func (s *state) newParents(d *catalog.Table) (refs []catalog.TableRef) {
-	named := map[object.OID]bool{0: true, d.OID: true}
-	for i := range d.ForeignKeys {
-		if k := &d.ForeignKeys[i]; k.OID == 0 && !named[k.Parent] {
-			named[k.Parent] = true
-			if parent := s.TableByOID(k.Parent); parent != nil {
-				refs = append(refs, catalog.TableRef{ID: parent.ID})
-			}
-		}
-	}
-	return refs
-}
-
-// checkFencedBytes limits the total descriptor size of the tables that a request drops, truncates, claims, references
-// in new foreign keys or removes foreign keys from, so that one log entry can write the descriptors quickly.
-func (s *state) checkFencedBytes(r *SchemaRequest) *pgerror.Error {
-	var refs []catalog.TableRef
-	limit := maxFencedBytes
-	switch {
-	case r.Drop != nil:
-		for _, d := range s.withoutKeysTo(r.Drop.Tables) {
-			refs = append(refs, catalog.TableRef{ID: d.ID})
-		}
-		if err := s.checkDescriptorBytes(refs, maxPublishedBytes); err != nil {
-			return err
-		}
-		refs = r.Drop.Tables
-	case r.Truncate != nil:
-		refs, limit = r.Truncate.Tables, maxPublishedBytes
-	case r.Claim != nil:
-		refs = r.Claim.Tables
-	case r.Create != nil:
-		refs, limit = s.newParents(r.Create.Table), maxPublishedBytes
-	case r.Alter != nil:
-		refs, limit = s.newParents(r.Alter.Table), maxPublishedBytes
-	}
-	return s.checkDescriptorBytes(refs, limit)
-}
-
-// checkDescriptorBytes fails if the descriptors of the tables together exceed limit. It accepts any single table.
-func (s *state) checkDescriptorBytes(refs []catalog.TableRef, limit int) *pgerror.Error {
-	bytes := 0
-	for _, ref := range refs {
-		if t := s.Tables.Get(ref.ID); t != nil {
-			bytes += s.sizes[t.OID]
-		}
-	}
-	if bytes <= limit || len(refs) == 1 {
-		return nil
-	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d tables with %d bytes of descriptors", len(refs), bytes).
-		WithDetail("This statement can change at most %d bytes of descriptors, which is enough for a thousand or more typical tables.", limit).
-		WithHint("Split the tables across several statements.")
-}
-
-// checkSequenceCount rejects a request that creates, restarts or drops more table-owned sequences than one log
-// entry can handle quickly.
-func (s *state) checkSequenceCount(r *SchemaRequest) *pgerror.Error {
-	var n, limit int
-	switch {
-	case r.Create != nil:
-		n, limit = newSequences(r.Create.Table), MaxNewSequences
-	case r.Alter != nil:
-		n, limit = newSequences(r.Alter.Table), MaxNewSequences
-	case r.Drop != nil && len(r.Drop.Tables) > 1: // a single table can always be dropped
-		n, limit = s.ownedSequences(r.Drop.Tables), MaxDroppedSequences
-	case r.Truncate != nil && r.Truncate.RestartIdentity:
-		n, limit = s.ownedSequences(r.Truncate.Tables), maxRestartedSequences
-	}
-	if n <= limit {
-		return nil
-	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d sequences", n).
-		WithDetail("This statement can change at most %d sequences.", limit).WithHint("Use several statements.")
-}
-
-func (s *state) ownedSequences(refs []catalog.TableRef) (n int) {
-	for id := range tableSet(refs) {
-		if t := s.Tables.Get(id); t != nil {
-			n += len(s.Sequences(t))
-		}
-	}
-	return n
 }

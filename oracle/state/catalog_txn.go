@@ -38,7 +38,7 @@ type catalogTxnRecord struct {
 	PreparedAt hlc.Timestamp    `json:"prepared_at,omitempty"`
 	// Staged means that the transaction is a restore that has published staged schemas.
 	Staged bool `json:"staged,omitempty"`
-	// Pieces holds the parts of a restore's commit that were sent ahead, by their position.
+	// Pieces holds the parts of the changes that were sent ahead, by their position.
 	Pieces map[int]*CatalogDelta `json:"pieces,omitempty"`
 
 	parts int `json:"-"` // number of stored parts; each claim adds one
@@ -95,7 +95,7 @@ type PreparedChanges struct {
 	// Slot is set if the decision table and all tables that the transaction has created or changed have catalog.AutoPolicy
 	// with this slot.
 	Slot *object.HashSlot `json:"slot,omitempty"`
-	// Pieces is the number of pieces that precede a RestorePiece or a RestoreCommit. It needs format.RestorePieces.
+	// Pieces is the number of pieces that precede this request. See Split.
 	Pieces int `json:"pieces,omitempty"`
 }
 
@@ -150,7 +150,8 @@ func (s *state) addClaims(part *catalogTxnRecord) {
 		s.claimedOIDs = slices.Insert(s.claimedOIDs, at, claimedOIDRange{r, c.Txn})
 	}
 	if part.Prepared != nil {
-		c.Prepared, c.PreparedAt, s.prepared = part.Prepared, part.PreparedAt, c
+		// The pieces are in earlier parts, so they are also loaded first.
+		c.Prepared, c.PreparedAt, s.prepared = c.withPieces(part.Prepared), part.PreparedAt, c
 	}
 }
 
@@ -300,7 +301,7 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 		case known == nil || p == nil:
 			r.Err = ErrCatalogTxnExpired()
 			return false
-		case p.Restore == RestorePiece:
+		case p.IsPiece():
 			t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Pieces: map[int]*CatalogDelta{p.Pieces: p.Delta}})
 			return false
 		case t.catalogChanged || p.Delta.Base != t.Catalog:
@@ -321,7 +322,7 @@ func (t *applyContext) prepare(c *prepareCatalogTxn) SchemaChangeResult {
 			t.finalize(&FinalizeCatalogTxn{Txn: p.Txn, Commit: true})
 			return false
 		}
-		t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Prepared: p, PreparedAt: t.timestamps.Next()})
+		t.saveClaims(&catalogTxnRecord{Txn: known.Txn, Number: known.Number, Prepared: &c.Preparation, PreparedAt: t.timestamps.Next()})
 		return false
 	})
 }
@@ -335,11 +336,13 @@ func (s *state) blocksPrepare(j *SchemaJob, d *CatalogDelta) bool {
 	case len(j.Schemas) > 0, !s.cluster.Has(format.DatabaseIsolation):
 		return true
 	}
+	changed, removed := d.SchemaChanges(s.schemas)
 	return slices.ContainsFunc(j.descriptors(), func(changing *catalog.Table) bool {
 		id := changing.Schema
 		return slices.ContainsFunc(d.Tables, func(t *catalog.Table) bool { return t.Schema == id }) ||
 			slices.ContainsFunc(d.Definitions, func(x *catalog.Definition) bool { return x.Schema == id }) ||
-			d.Schemas != nil && (s.schemaByID(id) == nil || !slices.Contains(d.Schemas, *s.schemaByID(id)))
+			slices.ContainsFunc(changed, func(c catalog.Schema) bool { return c.ID == id }) || slices.Contains(removed, id) ||
+			d.Schemas != nil && s.schemaByID(id) == nil
 	})
 }
 
@@ -468,21 +471,14 @@ func (t *applyContext) publishNamespace(d *CatalogDelta) {
 	for _, x := range d.Definitions {
 		t.setDefinition(x)
 	}
-	if d.Schemas != nil {
-		before, after := schemasByID(t.schemas), schemasByID(d.Schemas)
-		for _, old := range t.schemas {
-			if after[old.ID] == nil {
-				t.forgetSchema(old.ID)
-			}
-		}
-		for i := range d.Schemas {
-			if s := &d.Schemas[i]; before[s.ID] == nil || *before[s.ID] != *s {
-				s.Version = t.tick()
-				t.store.setJSON(schemaKey(s.ID), s)
-			}
-		}
-		t.schemas, t.catalogChanged = d.Schemas, true
+	changed, removed := d.SchemaChanges(t.schemas)
+	for _, id := range removed {
+		t.forgetSchema(id)
 	}
+	for _, s := range changed {
+		t.setSchema(s)
+	}
+	t.catalogChanged = t.catalogChanged || d.Schemas != nil
 	if d.Roles != nil {
 		t.publishRoles(d.Roles)
 	}

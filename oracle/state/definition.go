@@ -10,10 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-const (
-	maxDefinitions     = 40000
-	maxDefinitionBytes = 128 << 10
-)
+const maxDefinitionBytes = 128 << 10
 
 // checkDefinitions rejects definitions that are malformed or too large to store.
 func checkDefinitions(c *catalog.DefinitionChange) error {
@@ -87,7 +84,7 @@ func (t *applyContext) validateDefinition(d *catalog.Definition) (err *pgerror.E
 	switch {
 	case d.OID != 0 && (old == nil || old.Version != d.Version || old.Name != d.Name && t.hasSettings(old)):
 		return ErrDefinitionChanged(), false
-	case d.OID == 0 && t.Definitions.Len() >= maxDefinitions:
+	case d.OID == 0 && t.reachedOldCap(t.Definitions.Len(), oldMaxDefinitions):
 		return pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d sequences and types", t.Definitions.Len()), false
 	}
 	if d.Sequence != nil && d.Sequence.Owner.Table != 0 {

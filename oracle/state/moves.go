@@ -59,15 +59,14 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 // number of tables that share the groups. The reason is that the partition scans each of those tables for every
 // group that it moves, and the whole batch must fit in one log entry.
 func (t *applyContext) batchBounds() func(object.TableID) int {
-	var members map[object.TableID]int // tables per placement group id; built on first use
+	members := make(map[object.TableID]int) // tables per placement group id
 	return func(id object.TableID) int {
 		if t.Tables.Get(id) != nil {
 			return MaxBatchObjects
 		}
-		if members == nil {
-			members = make(map[object.TableID]int)
-			for table := range t.GroupedTables.Values() {
-				members[table.Placement.Group.ID] += 1 + len(table.EntryTablesInGroups())
+		if _, known := members[id]; !known {
+			for _, table := range t.GroupTables(id) {
+				members[id] += 1 + len(table.EntryTablesInGroups())
 			}
 		}
 		return max(1, MaxBatchObjects/max(1, members[id]))

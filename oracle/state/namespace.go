@@ -9,9 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// MaxSchemas limits the number of schemas in all databases together.
-const MaxSchemas = 10000
-
 // checkSchema rejects a malformed schema descriptor.
 func checkSchema(c *catalog.SchemaChange) error {
 	if c.Schema.Name == "" || len(c.Schema.Name) > maxRoleName || c.Schema.Dropped {
@@ -27,18 +24,15 @@ func (s *state) loadSchema(_, v []byte) error {
 	if err := format.Unmarshal(v, &c); err != nil {
 		return err
 	}
-	if s.schemas = catalog.WithoutSchema(s.schemas, c.ID); !c.Dropped {
-		s.schemas = catalog.WithSchema(s.schemas, c)
+	if c.Dropped {
+		s.schemas.Remove(c.ID)
+	} else {
+		s.schemas.Put(c)
 	}
 	return nil
 }
 
-func (s *state) schemaByID(id object.OID) *catalog.Schema {
-	if i := slices.IndexFunc(s.schemas, func(c catalog.Schema) bool { return c.ID == id }); i >= 0 {
-		return &s.schemas[i]
-	}
-	return nil
-}
+func (s *state) schemaByID(id object.OID) *catalog.Schema { return s.schemas.Get(id) }
 
 func errSchemaChanged() *pgerror.Error {
 	return pgerror.New(pgerror.SerializationFailure, "a schema was changed by another statement")
@@ -48,7 +42,8 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 	return t.schemaChange(c.Request, func(r *RequestRecord) (busy bool) {
 		next := c.Change.Schema
 		old := t.schemaByID(next.ID)
-		taken := slices.ContainsFunc(t.schemas, func(s catalog.Schema) bool { return s.FullName() == next.FullName() && s.ID != next.ID })
+		namesake := t.schemas.Named(next.FullName())
+		taken := namesake != nil && namesake.ID != next.ID
 		if t.reserved(next.FullName(), object.TransactionID{}) {
 			return true
 		}
@@ -57,8 +52,8 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 			r.Err = errSchemaChanged()
 		case next.Database != 0 && t.Definitions.Get(next.Database) == nil:
 			r.Err = pgerror.New(pgerror.InvalidCatalogName, "the database of this session was dropped")
-		case next.ID == 0 && len(t.schemas) >= MaxSchemas:
-			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", len(t.schemas))
+		case next.ID == 0 && t.reachedOldCap(t.schemas.Len(), oldMaxSchemas):
+			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d schemas", t.schemas.Len())
 		case next.ID == 0:
 			r.Err = t.checkOwnerExists(c.Change.Owner)
 		}
@@ -72,11 +67,17 @@ func (t *applyContext) changeSchema(c *changeSchema) SchemaChangeResult {
 			next.ID = t.newOID()
 			t.createEntry(next.ID, catalog.SchemaClass, catalog.PrivilegeScope{Database: next.Database}, c.Change.Owner)
 		}
-		next.Version = t.tick()
-		t.schemas, t.catalogChanged = catalog.WithSchema(t.schemas, next), true
-		t.store.setJSON(schemaKey(next.ID), &next)
+		t.setSchema(next)
 		return false
 	})
+}
+
+// setSchema stores a schema with a new version.
+func (t *applyContext) setSchema(s catalog.Schema) {
+	s.Version = t.tick()
+	t.schemas.Put(s)
+	t.store.setJSON(schemaKey(s.ID), &s)
+	t.catalogChanged = true
 }
 
 func (t *applyContext) isSchemaBeingDropped(id object.OID) bool {
@@ -88,25 +89,15 @@ func (t *applyContext) isSchemaBeingDropped(id object.OID) bool {
 	return false
 }
 
-// liveSchemas returns the schemas that are not being dropped, by OID.
-func (t *applyContext) liveSchemas() map[object.OID]*catalog.Schema {
-	existing := schemasByID(t.schemas)
+// liveSchemas returns a copy of the schemas without those that are being dropped.
+func (t *applyContext) liveSchemas() catalog.SchemaSet {
+	live := t.schemas
 	for _, j := range t.jobs {
 		if j.Phase == PhaseFence {
-			for _, id := range j.Schemas {
-				delete(existing, id)
-			}
+			live.Update(nil, j.Schemas)
 		}
 	}
-	return existing
-}
-
-func schemasByID(schemas []catalog.Schema) map[object.OID]*catalog.Schema {
-	byID := make(map[object.OID]*catalog.Schema, len(schemas))
-	for i := range schemas {
-		byID[schemas[i].ID] = &schemas[i]
-	}
-	return byID
+	return live
 }
 
 // checkSchemaExists returns an error if the schema was dropped or is being dropped.
@@ -129,7 +120,7 @@ func (t *applyContext) schemasToDrop(d *catalog.DropRequest) (schemas []object.O
 	}
 	existing, dropped, tables := t.liveSchemas(), make(map[object.OID]bool), tableSet(d.Tables)
 	for _, ref := range d.Schemas {
-		if s := existing[ref.ID]; s == nil || s.Version != ref.Version {
+		if s := existing.Get(ref.ID); s == nil || s.Version != ref.Version {
 			return nil, errSchemaChanged(), false
 		}
 		schemas, dropped[ref.ID] = append(schemas, ref.ID), true
@@ -167,12 +158,10 @@ func (t *applyContext) orphansSchema(d *catalog.DropRequest) bool {
 		}
 		left := t.liveSchemas()
 		for _, droppedID := range d.Schemas {
-			delete(left, droppedID.ID)
+			left.Remove(droppedID.ID)
 		}
-		for _, s := range left {
-			if s.Database == ref.OID {
-				return true
-			}
+		for range left.In(ref.OID) {
+			return true
 		}
 	}
 	return false
@@ -187,15 +176,16 @@ func (t *applyContext) removeSchemas(ids []object.OID) {
 		gone[id] = true
 	}
 	t.removeDefaults(gone)
-	t.schemas, t.catalogChanged = slices.DeleteFunc(slices.Clone(t.schemas), func(s catalog.Schema) bool { return gone[s.ID] }), true
 	for _, id := range ids {
 		t.removeEntry(id)
 		t.forgetSchema(id)
 	}
 }
 
-// forgetSchema deletes a schema from storage. For a predefined schema it stores a tombstone instead.
+// forgetSchema deletes the descriptor of a schema. For a predefined schema it stores a tombstone instead.
 func (t *applyContext) forgetSchema(id object.OID) {
+	t.schemas.Remove(id)
+	t.catalogChanged = true
 	if id >= firstOID {
 		t.store.delete(schemaKey(id))
 		return

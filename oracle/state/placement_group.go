@@ -49,7 +49,7 @@ func (t *applyContext) joinGroup(d *catalog.Table, owner object.RoleID) *pgerror
 	if d.Follows() {
 		return t.joinParent(d)
 	}
-	members := catalog.TablesByGroupName(t.GroupedTables, d.Schema, g.Name, 0)
+	members := t.TablesByGroupName(d.Schema, g.Name, 0)
 	if members == nil {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *state) groupNameTaken(d *catalog.Table) (err *pgerror.Error, busy bool)
 	if g.Name == "" || d.Follows() || !s.cluster.Has(format.OrderedSchemaJobs) {
 		return nil, false
 	}
-	if others := catalog.TablesByGroupName(s.GroupedTables, d.Schema, g.Name, d.ID); len(others) > 0 && others[0].Placement.Group.ID != g.ID {
+	if others := s.TablesByGroupName(d.Schema, g.Name, d.ID); len(others) > 0 && others[0].Placement.Group.ID != g.ID {
 		return pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were created by a concurrent statement", g.Name), false
 	}
 	return nil, s.groupNameArriving(d)
@@ -129,8 +129,8 @@ func (t *applyContext) checkSharedPlacement(base, next *catalog.Table) *pgerror.
 	if t.store.b == nil || !base.Grouped() || base.Follows() || p.Policy == q.Policy && p.IsPlugin == q.IsPlugin && maps.Equal(p.Options, q.Options) {
 		return nil
 	}
-	for other := range t.GroupedTables.Values() {
-		if other.ID != base.ID && !other.Follows() && other.Placement.Group.ID == base.Placement.Group.ID {
+	for _, other := range t.GroupTables(base.Placement.Group.ID) {
+		if other.ID != base.ID && !other.Follows() {
 			return pgerror.NotSupported("changing the placement of a table that shares its placement groups with other tables")
 		}
 	}
@@ -174,7 +174,7 @@ func groupDescriptor(last *catalog.Table) *catalog.Table {
 // groupTables returns the tables that store objects in the given placement groups, including index entry tables,
 // sorted by id. An index that is being dropped is included for as long as the drop can be rolled back.
 func (s *state) groupTables(group object.TableID) []*catalog.Table {
-	list := catalog.GroupTables(s.GroupedTables, group)
+	list := s.GroupTables(group)
 	for _, t := range list {
 		list = append(list, t.EntryTablesInGroups()...)
 	}

@@ -74,7 +74,7 @@ func (t *applyContext) withNewPlacement(c *catalog.PlacementGroupChange) (tables
 		return nil, invalid
 	}
 	g := tables[0].Placement.Group
-	if !slices.EqualFunc(tables, catalog.GroupTables(t.GroupedTables, g.ID), func(a, b *catalog.Table) bool { return a.ID == b.ID }) {
+	if !slices.EqualFunc(tables, t.GroupTables(g.ID), func(a, b *catalog.Table) bool { return a.ID == b.ID }) {
 		return nil, pgerror.New(pgerror.SerializationFailure, "placement groups \"%s\" were changed by another statement", g.Name)
 	}
 	return tables, nil

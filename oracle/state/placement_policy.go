@@ -146,9 +146,9 @@ func (s *state) policyNeededForRollback(name string) bool {
 
 // checkPolicyUnused returns an error if a schema or a table uses the placement policy, which then cannot be dropped.
 func (s *state) checkPolicyUnused(name string) *pgerror.Error {
-	for i := range s.schemas {
-		if p := &s.schemas[i].Placement; p.IsPlugin && p.Policy == name {
-			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy %q because schema %q is placed by it", name, s.schemas[i].Name).
+	for _, schema := range s.schemas.Sorted() {
+		if p := &schema.Placement; p.IsPlugin && p.Policy == name {
+			return pgerror.New(pgerror.DependentObjectsStillExist, "cannot drop placement policy %q because schema %q is placed by it", name, schema.Name).
 				WithHint("Use ALTER SCHEMA ... SET (placement = ...) to give the schema another policy.")
 		}
 	}

@@ -45,7 +45,7 @@ func (m *Machine) TablesOf(id object.TableID) []*catalog.Table {
 func (m *Machine) IsGroup(id object.TableID) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.st.Tables.Get(id) == nil && m.st.placementGroups[id] != nil
+	return m.st.Tables.Get(id) == nil && m.st.placementGroups.Get(id) != nil
 }
 
 // HasPartition reports whether partition p exists.

@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -57,9 +56,9 @@ func (s *state) regionDependents(p *catalog.Partition, next *catalog.PartitionLi
 		return nil
 	}
 	s.deriveGroups()
-	for _, tables := range []map[object.TableID]*catalog.Table{maps.Collect(s.Tables.All()), s.placementGroups} {
-		for _, id := range slices.Sorted(maps.Keys(tables)) {
-			t := tables[id]
+	for _, tables := range []catalog.TableMap{s.Tables, s.placementGroups} {
+		for _, id := range slices.Sorted(tables.Keys()) {
+			t := tables.Get(id)
 			if hasEntries := !t.Grouped() || id == t.Placement.Group.ID; hasEntries && (t.Rules.RegionKey != 0 || t.Rules.Require[catalog.RegionLabel] == region) {
 				list = append(list, t)
 			}

@@ -22,7 +22,7 @@ const (
 	NoRestore     RestorePhase = iota
 	RestoreStage               // publishes staged objects, and leaves the transaction open
 	RestoreCommit              // commits, and may also change placement policies and partition limits
-	RestorePiece               // stores a part of the commit, and publishes nothing
+	ChangesPiece               // stores a part of the changes of any catalog transaction, and publishes nothing
 )
 
 // RestoreChanges returns the changes that apply a step of a restore to the catalog base.
@@ -30,8 +30,11 @@ func RestoreChanges(txn object.TransactionID, phase RestorePhase, base *catalog.
 	p := &PreparedChanges{Txn: txn, Restore: phase, Delta: &CatalogDelta{
 		Version: base.Version, Base: base.Version,
 		Tables: step.Tables, Removed: step.RemovedTables, Definitions: step.Definitions, Entries: step.Entries, RemovedEntries: step.RemovedEntries,
-		Schemas: step.Schemas, Roles: step.Roles, Settings: step.Settings, Policies: step.Policies,
+		Roles: step.Roles, Settings: step.Settings, Policies: step.Policies,
 	}}
+	schemas := base.Schemas
+	schemas.Update(step.Schemas, step.RemovedSchemas)
+	p.Delta.setSchemas(base.Schemas, schemas, &base.Cluster)
 	if step.Partitions != nil {
 		p.Delta.Slots = appendCluster(nil, step.Partitions, base.Slots)
 	}
@@ -100,7 +103,7 @@ func (t *applyContext) publishPlacement(d *CatalogDelta) {
 }
 
 // postponesAbort reports whether txn is a restore that must keep its staged schemas until another transaction has ended. That
-// transaction has prepared the complete list of schemas, so its commit would bring them back. Its commit may also precede the abort
+// transaction has prepared the complete list of schemas, as all do before format.LargeCatalogs, so its commit would bring them back. Its commit may also precede the abort
 // in the history of the catalog, and the abort's list would then remove the new schemas for all readers of the change log.
 func (s *state) postponesAbort(txn *catalogTxnRecord) bool {
 	if !txn.Staged || txn.Prepared != nil || !s.inDoubt() {
@@ -120,7 +123,7 @@ func (m *Machine) PostponesAbort(id object.TransactionID) bool {
 // dropStaged removes the schemas that an aborted restore has staged, and everything in them.
 func (t *applyContext) dropStaged(txn *catalogTxnRecord) {
 	staged := make(map[object.OID]bool)
-	for _, s := range t.schemas {
+	for s := range t.schemas.All() {
 		if slices.ContainsFunc(txn.OIDs, func(r oidRange) bool { return r.Start <= s.ID && s.ID < r.End }) {
 			staged[s.ID] = true
 		}

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -31,13 +30,13 @@ func TestRestoreAbortsWhileSchemaIsPrepared(t *testing.T) {
 
 	restore, staged := begin(1)
 	base := g.machine.Snapshot()
-	schemas := catalog.WithSchema(base.Schemas, catalog.Schema{ID: staged, Name: "staged", Database: staged + 1})
+	schemas := []catalog.Schema{{ID: staged, Name: "staged", Database: staged + 1}}
 	prepare(RestoreChanges(restore, RestoreStage, base, &catalog.StagingStep{Schemas: schemas}))
 
 	txn, created := begin(2)
 	base = g.machine.Snapshot()
 	private := *base
-	private.Schemas = catalog.WithSchema(slices.Clone(base.Schemas), catalog.Schema{ID: created, Name: "created"})
+	private.Schemas.Put(catalog.Schema{ID: created, Name: "created"})
 	prepare(&PreparedChanges{Txn: txn, Delta: DiffCatalogs(base, &private), Decision: 1})
 	committed := g.clock.Last() + 10*hlc.Tick
 	g.clock.Raise(committed + 10*hlc.Tick)

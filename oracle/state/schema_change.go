@@ -220,7 +220,7 @@ func (t *applyContext) createTable(c *CreateTable) SchemaChangeResult {
 		case err != nil:
 			r.Err = err
 			return false
-		case t.Tables.Len() >= MaxTables:
+		case t.reachedOldCap(t.Tables.Len(), oldMaxTables):
 			r.Err = pgerror.New(pgerror.ProgramLimitExceeded, "cannot have more than %d tables", t.Tables.Len())
 			return false
 		}

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -100,12 +101,12 @@ func checkCommand(c Command) error {
 	return nil
 }
 
-// maxPublishedBytes limits the size of the descriptors that a transaction changes. A single log entry publishes
-// them, and should take no more than tens of milliseconds to apply.
+// maxPublishedBytes limits the size of the descriptors in one request. Its log entry should take no more than tens of milliseconds
+// to apply.
 const maxPublishedBytes = 1 << 20
 
-// maxRestoreStepBytes replaces maxPublishedBytes for a restore. A step must hold the lists of all schemas and
-// settings. The other objects are spread over several steps or pieces.
+// maxRestoreStepBytes replaces maxPublishedBytes for a restore, for a piece with one large item, and for the request that follows
+// pieces. That request lists the transaction's private sequences and discarded tables.
 const maxRestoreStepBytes = 16 << 20
 
 // CheckSize rejects a request whose encoded size is too large for one log entry. A request that changes only one
@@ -115,20 +116,23 @@ func (m *SchemaRequest) CheckSize(bytes int) error {
 	case bytes <= maxPublishedBytes, m.Create != nil, m.Alter != nil, m.Entries != nil && len(m.Entries.Set) == 1,
 		m.Roles != nil && len(m.Roles.Set)+len(m.Roles.Drop) == 1:
 		return nil
+	case m.Prepare != nil && bytes <= maxRestoreStepBytes && (m.Prepare.Restore != NoRestore || m.Prepare.Pieces > 0):
+		return nil
 	case m.Prepare != nil && m.Prepare.Restore != NoRestore:
-		if bytes <= maxRestoreStepBytes {
-			return nil
-		}
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schemas, roles and settings for one restore: %d bytes", bytes).
 			WithDetail("The limit is %d bytes.", maxRestoreStepBytes).WithHint("Finalize the upgrade of the cluster, or restore the databases one by one.")
 	case m.Prepare != nil:
 		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one transaction: %d bytes of descriptors", bytes).
-			WithDetail("A transaction can commit at most %d bytes of descriptors, which is enough for a thousand tables or more.", maxPublishedBytes).
-			WithHint("Split the changes into several transactions.")
+			WithHint("Finalize the upgrade of the cluster, or split the changes into several transactions.")
 	}
-	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d bytes of descriptors", bytes).
+	return NeedsTransaction(pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement: %d bytes of descriptors", bytes).
 		WithDetail("A statement can change at most %d bytes, which is enough for the privileges and comments of a few thousand tables.", maxPublishedBytes).
-		WithHint("Split the objects across several statements.")
+		WithHint("Split the objects across several statements."))
+}
+
+// NeedsTransaction makes err match catalog.ErrNeedsTransaction.
+func NeedsTransaction(err *pgerror.Error) error {
+	return fmt.Errorf("%w (%w)", err, catalog.ErrNeedsTransaction)
 }
 
 // checkTable rejects table descriptors that the state machine cannot use.
@@ -160,15 +164,22 @@ func checkTable(t *catalog.Table) error {
 	return nil
 }
 
-// MaxClaim limits the OIDs, names and tables that one statement of a catalog transaction may claim.
+// MaxClaim limits the names and tables in one claim. It also limits the OIDs until the cluster has format.LargeCatalogs.
 const MaxClaim = 1 << 16
+
+// maxClaimedOIDs limits the OIDs in one claim. One step needs consecutive OIDs, so its claim for them cannot be split.
+const maxClaimedOIDs = 16 * MaxClaim
 
 // checkClaim rejects claims that are malformed or too large to store.
 func checkClaim(c *ClaimRequest) error {
-	if c.Txn.IsZero() || c.OIDs > MaxClaim || c.Versions > 64*MaxClaim || len(c.Names)+len(c.Tables) > MaxClaim {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
+	if c.Txn.IsZero() || c.OIDs > maxClaimedOIDs || c.Versions > 64*MaxClaim || len(c.Names)+len(c.Tables) > MaxClaim {
+		return errLargeClaim()
 	}
 	return nil
+}
+
+func errLargeClaim() *pgerror.Error {
+	return pgerror.New(pgerror.ProgramLimitExceeded, "too many schema changes in one statement of a transaction")
 }
 
 func checkPreparation(p *PreparedChanges) error {
@@ -183,7 +194,7 @@ func checkPreparation(p *PreparedChanges) error {
 	switch {
 	case p.Delta.Cluster != nil, slices.Contains(p.Delta.Entries, nil), slices.Contains(p.Delta.Definitions, nil), p.Restore != NoRestore && p.Decision != 0:
 		return codec.ErrMalformed
-	case p.Restore == RestoreCommit, p.Restore == RestorePiece:
+	case p.Restore == RestoreCommit, p.IsPiece():
 		return checkRestoreCommit(p.Delta)
 	case len(p.Delta.Slots) > 0 || p.Delta.Policies != nil:
 		return codec.ErrMalformed

@@ -3,7 +3,6 @@ package state
 import (
 	"context"
 	"encoding/binary"
-	"maps"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -125,12 +124,12 @@ const staticScanPages = MaxBatchObjects / idsPerPage
 
 // scanStaticEntries passes the directory entries of all hash-placed tables and placement groups to each, in pieces.
 func (m *Machine) scanStaticEntries(ctx context.Context, snap *catalog.Snapshot, each func(*catalog.Table, []catalog.ExplicitPlacement) error) error {
-	for _, tables := range []map[object.TableID]*catalog.Table{maps.Collect(snap.Tables.All()), snap.Groups} {
-		for _, id := range slices.Sorted(maps.Keys(tables)) {
-			for from := object.NewID(id, nil); from != "" && tables[id].Placement.Static; {
+	for _, tables := range []catalog.TableMap{snap.Tables, snap.Groups} {
+		for _, id := range slices.Sorted(tables.Keys()) {
+			for from := object.NewID(id, nil); from != "" && tables.Get(id).Placement.Static; {
 				entries, next, err := m.ExplicitPlacements(from, staticScanPages)
 				if err == nil {
-					err = each(tables[id], entries)
+					err = each(tables.Get(id), entries)
 				}
 				if err == nil {
 					err = ctx.Err()

@@ -7,7 +7,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/hlc"
-	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -49,7 +48,6 @@ const (
 // Limits on the oracle's state, other than the directory.
 const (
 	maxPartitions      = catalog.MaxPartitions
-	MaxTables          = 10000
 	maxPolicies        = 1000
 	maxRoles           = 10000
 	MaxBatches         = 256  // in-flight move and release batches; no more are started at this limit
@@ -157,13 +155,14 @@ type state struct {
 	policies   []catalog.PlacementPolicy // sorted by name; copy-on-write
 	roles      []catalog.Role            // sorted by name; copy-on-write
 	settings   []catalog.Setting         // role and database settings; copy-on-write
-	schemas    []catalog.Schema          // sorted by name; copy-on-write
+	schemas    catalog.SchemaSet
 	catalog.Objects
-	// placementGroups and groupedEntries are derived from the tables, and are copy-on-write. See deriveGroups.
-	placementGroups, groupedEntries map[object.TableID]*catalog.Table
-	groupsSource                    persistent.Map[object.TableID, *catalog.Table] // the GroupedTables that they were derived from
-	renames                         map[catalog.QualifiedName]object.TableID       // the new names of the tables that jobs are renaming
-	usage                           map[object.RoleID]catalogUsage                 // of the objects that each role owns; not maintained by Preview
+	// placementGroups and groupedEntries are derived from the tables. See deriveGroups.
+	placementGroups, groupedEntries catalog.TableMap
+	groupsSource                    catalog.TableMap                         // the GroupedTables that they were derived from
+	renames                         map[catalog.QualifiedName]object.TableID // the new names of the tables that jobs are renaming
+	usage                           map[object.RoleID]catalogUsage           // of the objects that each role owns; not maintained by Preview
+	usedBytes                       int                                      // the sum of usageBytes over all roles
 	// sizes holds the stored size in bytes of each table descriptor and definition.
 	sizes        map[object.OID]int
 	sequences    map[object.OID]SequenceState
@@ -188,7 +187,7 @@ func newState() state {
 	return state{
 		counters:     counters{NextOID: firstOID, NextRequest: 1},
 		roles:        catalog.PredefinedRoles(),
-		schemas:      catalog.SystemSchemas(),
+		schemas:      catalog.NewSchemaSet(catalog.SystemSchemas()...),
 		renames:      make(map[catalog.QualifiedName]object.TableID),
 		usage:        make(map[object.RoleID]catalogUsage),
 		sizes:        make(map[object.OID]int),
@@ -324,7 +323,7 @@ func (s *state) placementDescriptor(id object.TableID) *catalog.Table {
 		return t
 	}
 	s.deriveGroups()
-	return s.placementGroups[id]
+	return s.placementGroups.Get(id)
 }
 
 // home returns the partition that static placement computes for an object, or 0 if the table is not static.

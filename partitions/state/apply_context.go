@@ -275,7 +275,7 @@ func (x *applyContext) lookupBufferedMarker(id object.ID) (*bufferedMarker, erro
 // findMarker looks up an encoded marker. Markers of placement groups are cached, because every insert into a
 // placement group reads its marker.
 func (x *applyContext) findMarker(id object.ID) (b []byte, found bool, err error) {
-	ofGroup := x.m.live.Members[id.Table()] != nil
+	ofGroup := x.m.live.Members.Get(id.Table()) != nil
 	if ofGroup {
 		if r, kept := x.m.Cache.GetUncommitted(id); kept {
 			return r.Row, true, nil
@@ -397,7 +397,7 @@ func (x *applyContext) flush() {
 	}
 	for _, c := range x.marked {
 		x.key, x.value = stored.AppendObjectKey(x.key[:0], stored.PrefixMarkers, c.id), stored.AppendMarker(x.value[:0], c.marker)
-		if x.m.live.Members[c.id.Table()] != nil {
+		if x.m.live.Members.Get(c.id.Table()) != nil {
 			x.m.Cache.Write(c.id, objects.Record{Row: x.value}, c.present, true)
 		}
 		if c.present {
@@ -419,7 +419,7 @@ func (x *applyContext) noteChanges() {
 	for _, c := range x.marked {
 		switch {
 		case c.present && c.marker.Kind == stored.Vacant: // the object was deleted, or a row was added to this placement group
-		case x.m.live.Members[c.id.Table()] != nil: // a placement group, whose rows have other ids
+		case x.m.live.Members.Get(c.id.Table()) != nil: // a placement group, whose rows have other ids
 			ids = append(ids, object.NewID(c.id.Table(), nil))
 		default:
 			ids = append(ids, c.id)

@@ -91,7 +91,7 @@ func fixtureOf(t testing.TB, p object.PartitionID, tables ...*catalog.Table) *fi
 		f.do(&command.InstallTable{Table: table})
 	}
 	t.Cleanup(func() {
-		if _, isTest := t.(*testing.T); isTest && !t.Failed() && len(f.m.live.Members) > 0 {
+		if _, isTest := t.(*testing.T); isTest && !t.Failed() && f.m.live.Members.Len() > 0 {
 			f.checkGroupSizes()
 		}
 	})

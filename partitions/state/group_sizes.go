@@ -75,7 +75,7 @@ func (x *applyContext) saveGroupSizes() {
 // NeedsGroupCount reports whether the partition has rows that command.CountGroups has yet to count. It is safe for concurrent use.
 func (m *Machine) NeedsGroupCount() bool {
 	v := m.PublishedSchema.Load()
-	if v == nil || len(v.Members) == 0 || m.groupsCounted.Load() {
+	if v == nil || v.Members.Len() == 0 || m.groupsCounted.Load() {
 		return false
 	}
 	for id, size := range m.Sizes() {

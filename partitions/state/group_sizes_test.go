@@ -79,7 +79,7 @@ func (f *fixture) listGroups(budget int, betweenPages func()) map[object.ID]stor
 	f.t.Helper()
 	sums := make(map[object.ID]stored.Size)
 	for from := object.ID(""); ; betweenPages() {
-		page, next, err := f.m.ListPlacementGroups(context.Background(), f.m.live.Members[groupNumber], from, budget)
+		page, next, err := f.m.ListPlacementGroups(context.Background(), f.m.live.Members.Get(groupNumber), from, budget)
 		if err != nil {
 			f.t.Fatal(err)
 		}

@@ -269,7 +269,7 @@ func (x *applyContext) arriveOne(move object.LocationVersion, a *command.Arrivin
 	if err != nil {
 		return false, err
 	}
-	if x.m.live.Members[a.ID.Table()] != nil {
+	if x.m.live.Members.Get(a.ID.Table()) != nil {
 		if marked && m.Version > move {
 			return false, nil // the placement group has already moved on
 		}

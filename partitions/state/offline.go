@@ -292,7 +292,7 @@ func (o *Offline) SetOwners(owners []Owner, version object.LocationVersion) erro
 			switch own, home := owner.Partition == o.m.partition, o.IsHome(owner.ID); {
 			case home && !own:
 				err = x.Mark(owner.ID, stored.Marker{Kind: stored.Forwarding, Version: version, To: owner.Partition})
-			case own && !home && x.m.live.Members[owner.ID.Table()] != nil:
+			case own && !home && x.m.live.Members.Get(owner.ID.Table()) != nil:
 				err = x.Mark(owner.ID, stored.Marker{Kind: stored.Vacant, Version: version})
 			}
 			if err != nil {
@@ -309,7 +309,7 @@ func (o *Offline) remove(id object.ID) (err error) {
 		err = o.edit(func(x *applyContext) (err error) {
 			rows := []*writes.BufferedObject{{ID: id}}
 			budget := x.moveStepBudget(0)
-			if x.m.live.Members[id.Table()] == nil {
+			if x.m.live.Members.Get(id.Table()) == nil {
 				from = stored.LastID
 			} else if rows, from, err = x.readPlacementGroupRows(id, from, &budget); err != nil {
 				return err

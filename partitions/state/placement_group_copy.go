@@ -103,7 +103,7 @@ func (x *applyContext) copyStep(b *command.Depart, c *stored.PlacementGroupCopy,
 		x.saveCopy(c)
 		return d, nil
 	}
-	c.Hidden, c.DepartedBy, c.Tables = true, b.Move, x.m.live.Members[c.Group.Table()]
+	c.Hidden, c.DepartedBy, c.Tables = true, b.Move, x.m.live.Members.Get(c.Group.Table())
 	x.saveCopy(c)
 	x.rebuildHiddenSpans()
 	x.touchTables(c)
@@ -299,7 +299,7 @@ func (x *applyContext) dropCopies(t object.TableID) {
 	}
 	exists := func(t object.TableID) bool { return x.m.live.Tables.Get(t) != nil }
 	for group, c := range x.m.copies { // the order does not matter
-		if x.m.live.Members[group.Table()] == nil || c.Hidden && !slices.ContainsFunc(c.Tables, exists) {
+		if x.m.live.Members.Get(group.Table()) == nil || c.Hidden && !slices.ContainsFunc(c.Tables, exists) {
 			x.dropCopy(c)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -84,7 +83,7 @@ func (s *Statements) groupRequest(key *ast.GroupKey) *backups.GroupRequest {
 	req := &backups.GroupRequest{Schema: key.Name.Schema, Name: key.Name.Name, Columns: key.Columns, Values: key.Values}
 	snap := s.Names.Snapshot()
 	for _, schema := range s.Names.Path.Schemas {
-		if req.Schema == "" && catalog.TablesByGroupName(snap.GroupedTables, schema, req.Name, 0) != nil {
+		if req.Schema == "" && snap.TablesByGroupName(schema, req.Name, 0) != nil {
 			req.Schema = snap.SchemaName(schema)
 		}
 	}

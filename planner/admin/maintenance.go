@@ -40,8 +40,8 @@ func (s *Statements) SampleTables(ctx context.Context, v *ast.Vacuum) error {
 func (s *Statements) tablesToAnalyze(v *ast.Vacuum) (tables []*catalog.Table, err error) {
 	snap := s.Names.Snapshot()
 	if v.Tables == nil {
-		own := make(map[object.OID]bool, len(snap.Schemas)) // excludes schemas of other databases and sessions
-		for _, schema := range snap.Schemas {
+		own := make(map[object.OID]bool) // excludes schemas of other databases and sessions
+		for schema := range snap.Schemas.All() {
 			own[schema.ID] = !catalog.IsOtherTempSchema(schema.Name, s.Names.TempSchema)
 		}
 		for t := range snap.TablesByName.Values() {

@@ -358,7 +358,7 @@ func TestAdvise(t *testing.T) {
 		}, nil, -1, "Too few samples: 99"},
 		{"samples of another database", func(db *database) {
 			commenting(db)
-			db.snap.Schemas = nil
+			db.snap.Schemas = catalog.SchemaSet{}
 		}, nil, -1, "Too few samples: 0"},
 		{"samples of an earlier placement", func(db *database) {
 			commenting(db)

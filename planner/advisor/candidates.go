@@ -89,7 +89,7 @@ func (s *search) free(l layout, t *table) bool { return t.changeable() && l[t.po
 // newTree returns a tree whose name no other placement groups in the root's schema have.
 func (s *search) newTree(l layout, root *table, columns []int) *tree {
 	taken := func(name string) bool {
-		return catalog.TablesByGroupName(s.schema.catalog.GroupedTables, root.Schema, name, 0) != nil ||
+		return s.schema.catalog.TablesByGroupName(root.Schema, name, 0) != nil ||
 			slices.ContainsFunc(l, func(c choice) bool { return c.tree != nil && c.tree.name == name })
 	}
 	name := root.Name

@@ -32,7 +32,7 @@ type database struct {
 func newDatabase() *database {
 	db := &database{
 		Rand: rand.New(rand.NewPCG(7, 7)), rows: make(map[object.ID][]int64), sizes: make(map[object.TableID]status.Size), nextOID: catalog.FirstOID,
-		snap: &catalog.Snapshot{Schemas: []catalog.Schema{{ID: catalog.PublicSchema, Name: "public"}}},
+		snap: &catalog.Snapshot{Schemas: catalog.NewSchemaSet(catalog.Schema{ID: catalog.PublicSchema, Name: "public"})},
 	}
 	for p := range partitions {
 		db.snap.Partitions = append(db.snap.Partitions, catalog.Partition{ID: object.PartitionID(p + 1), RaftGroup: object.RaftGroupID(p)})

@@ -104,7 +104,7 @@ func newSchema(in *Input) *schema {
 		referenceRows: in.ReferenceRows, transparent: in.Transparent, rowsRead: in.RowsRead,
 	}
 	names := make(map[object.OID]string)
-	for _, schema := range snap.Schemas {
+	for schema := range snap.Schemas.All() {
 		if !catalog.IsOtherTempSchema(schema.Name, "") {
 			names[schema.ID] = schema.Name
 		}

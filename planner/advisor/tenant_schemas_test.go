@@ -22,7 +22,7 @@ func TestSamplesDecideOnSchemaGroups(t *testing.T) {
 		for _, name := range names {
 			moved := *db.table(name)
 			moved.Schema, moved.Name = db.oid(), "item"
-			db.snap.Schemas = catalog.WithSchema(db.snap.Schemas, catalog.Schema{ID: moved.Schema, Name: name})
+			db.snap.Schemas.Put(catalog.Schema{ID: moved.Schema, Name: name})
 			db.snap.PutTable(&moved)
 		}
 		advice := db.advise(t)

@@ -32,7 +32,7 @@ func TestCatalogChanges(t *testing.T) {
 		}
 	}
 	const unarchived = "-"
-	history := []*catalog.Snapshot{{Schemas: []catalog.Schema{{ID: catalog.PublicSchema, Name: "public"}}}}
+	history := []*catalog.Snapshot{{Schemas: catalog.NewSchemaSet(catalog.Schema{ID: catalog.PublicSchema, Name: "public"})}}
 	var changes []*catalogChange
 	for _, step := range []struct {
 		summary string
@@ -40,7 +40,7 @@ func TestCatalogChanges(t *testing.T) {
 	}{
 		{"create table main.public.a", func(s *catalog.Snapshot) { s.PutTable(table(30000, catalog.PublicSchema, "a")) }},
 		{unarchived, func(s *catalog.Snapshot) {
-			s.Schemas = catalog.WithSchema(s.Schemas, catalog.Schema{ID: temporary, Name: catalog.TemporaryPrefix + "1"})
+			s.Schemas.Put(catalog.Schema{ID: temporary, Name: catalog.TemporaryPrefix + "1"})
 			s.PutTable(table(30001, temporary, "scratch"))
 			s.PutEntry(&catalog.Entry{OID: 30001, Class: catalog.TableClass})
 		}},
@@ -49,7 +49,7 @@ func TestCatalogChanges(t *testing.T) {
 		{"truncate or rewrite table main.public.a", alter(func(d *catalog.Table) { d.ID = 30002 })},
 		{"alter table main.public.a", alter(func(d *catalog.Table) { d.ID, d.Rewrites = 30002, d.Rewrites+1 })},
 		{"", func(s *catalog.Snapshot) {
-			s.Schemas = catalog.WithSchema(s.Schemas, catalog.Schema{ID: staged, Name: "public", Database: database})
+			s.Schemas.Put(catalog.Schema{ID: staged, Name: "public", Database: database})
 			s.PutTable(table(30003, staged, "b"))
 		}},
 		{"create database copy", func(s *catalog.Snapshot) {

@@ -98,8 +98,8 @@ func TestRenumberingIsComplete(t *testing.T) {
 }
 
 func TestImageOmitsUnfinishedWork(t *testing.T) {
-	snap := &catalog.Snapshot{Schemas: append(catalog.SystemSchemas(),
-		catalog.Schema{ID: 20000, Name: "pg_temp_1"}, catalog.Schema{ID: 20001, Name: "staged", Database: 20002})}
+	snap := &catalog.Snapshot{Schemas: catalog.NewSchemaSet(append(catalog.SystemSchemas(),
+		catalog.Schema{ID: 20000, Name: "pg_temp_1"}, catalog.Schema{ID: 20001, Name: "staged", Database: 20002})...)}
 	snap.SetTables(map[object.TableID]*catalog.Table{1: {ID: 1, OID: 20010, Schema: 20000}, 2: {ID: 2, OID: 20011, Schema: 20001}})
 	if HasTables(snap) {
 		t.Error("temporary and staged tables count as tables")

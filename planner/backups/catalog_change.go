@@ -37,7 +37,7 @@ type catalogChange struct {
 func diffCatalogs(before, after *catalog.Snapshot) *catalogChange {
 	c := &catalogChange{
 		Tables: make(map[object.OID]*catalog.Table), Definitions: make(map[object.OID]*catalog.Definition), Entries: make(map[object.OID]*catalog.Entry),
-		Schemas: changedList(lastingSchemas(before), lastingSchemas(after)), Partitions: changedList(partitionLimits(before), partitionLimits(after)),
+		Schemas: changedSchemas(before, after), Partitions: changedList(partitionLimits(before), partitionLimits(after)),
 		Roles: changedList(before.Roles, after.Roles), Settings: changedList(before.Settings, after.Settings), Policies: changedList(before.Policies, after.Policies),
 	}
 	for was, t := range persistent.Diff(before.TablesByOID, after.TablesByOID) {
@@ -75,8 +75,14 @@ func changedList[T any](before, after []T) []T {
 	return append([]T{}, after...)
 }
 
-func lastingSchemas(snap *catalog.Snapshot) []catalog.Schema {
-	return slices.DeleteFunc(slices.Clone(snap.Schemas), func(s catalog.Schema) bool { return strings.HasPrefix(s.Name, catalog.TemporaryPrefix) })
+// changedSchemas is like changedList for the schemas that are not temporary.
+func changedSchemas(before, after *catalog.Snapshot) []catalog.Schema {
+	changed, removed := catalog.DiffSchemas(before.Schemas, after.Schemas)
+	isTemporary := func(s catalog.Schema) bool { return s.IsTemporary() }
+	if len(slices.DeleteFunc(changed, isTemporary))+len(slices.DeleteFunc(removed, before.TemporarySchema)) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(after.Schemas.Sorted(), isTemporary)
 }
 
 func partitionLimits(snap *catalog.Snapshot) (list []catalog.Partition) {
@@ -119,7 +125,9 @@ func (c *catalogChange) apply(snap *catalog.Snapshot) {
 			snap.PutEntry(e)
 		}
 	}
-	replaceList(&snap.Schemas, c.Schemas)
+	if c.Schemas != nil {
+		snap.Schemas = catalog.NewSchemaSet(c.Schemas...)
+	}
 	replaceList(&snap.Roles, c.Roles)
 	replaceList(&snap.Settings, c.Settings)
 	replaceList(&snap.Policies, c.Policies)

@@ -125,7 +125,7 @@ func (img *image) groupTables(req *GroupRequest) []*catalog.Table {
 			objects.PutTable(t)
 		}
 	}
-	tables := catalog.TablesByGroupName(objects.GroupedTables, schema, req.Name, 0)
+	tables := objects.TablesByGroupName(schema, req.Name, 0)
 	if tenant := catalog.TenantTable(tables); tenant != nil && !tenant.LacksColumnOf(&tenant.Placement) {
 		tables = slices.Insert(slices.DeleteFunc(tables, func(t *catalog.Table) bool { return t == tenant }), 0, tenant)
 	}

@@ -43,7 +43,7 @@ func newImage(snap *catalog.Snapshot, initialDatabase string) *image {
 	for _, d := range img.Databases {
 		addEntry(d.OID, d.Class)
 	}
-	for _, s := range snap.Schemas {
+	for _, s := range snap.Schemas.Sorted() {
 		s.Database = catalog.DatabaseOrInitial(s.Database)
 		if isPermanent(&s) && img.Entries[s.Database] != nil {
 			img.Schemas = append(img.Schemas, s)

@@ -383,11 +383,7 @@ const stageBytes = 256 << 10
 func (r *restoreRun) stage(ctx context.Context, txn RestoreTxn) error {
 	err := txn.Stage(ctx, func(snap *catalog.Snapshot) (*catalog.StagingStep, error) {
 		r.assignDatabases(snap)
-		step := &catalog.StagingStep{Schemas: snap.Schemas}
-		for _, s := range r.img.Schemas {
-			step.Schemas = catalog.WithSchema(step.Schemas, s)
-		}
-		return step, nil
+		return &catalog.StagingStep{Schemas: r.img.Schemas}, nil
 	})
 	step, bytes := &catalog.StagingStep{Positions: r.img.Positions}, 0
 	flush := func() {

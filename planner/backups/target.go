@@ -246,14 +246,11 @@ func (t *target) commitStep(snap *catalog.Snapshot, newRoles map[object.RoleID]b
 	if err := t.checkDatabases(snap); err != nil {
 		return nil, err
 	}
-	step := &catalog.StagingStep{Schemas: slices.Clone(snap.Schemas), Settings: snap.Settings}
+	step := &catalog.StagingStep{Settings: snap.Settings}
 	databases := make(map[object.OID]object.OID) // from the staged OID to the final Schema.Database
 	for _, db := range t.img.Databases {
 		databases[db.OID] = t.publishDatabase(snap, db, step)
 	}
-	slices.SortFunc(step.Schemas, func(a, b catalog.Schema) int {
-		return cmp.Or(strings.Compare(a.Name, b.Name), cmp.Compare(a.Database, b.Database))
-	})
 	for _, s := range catalog.SystemSchemas() {
 		if e := t.img.Entries[s.ID]; e != nil && isSystemSchema(s.ID) {
 			step.Entries = append(step.Entries, e)
@@ -311,17 +308,16 @@ func (t *target) publishDatabase(snap *catalog.Snapshot, db *catalog.Definition,
 	if entry.OID = final; final == catalog.Database {
 		final = 0
 	}
-	step.Schemas = slices.DeleteFunc(step.Schemas, func(s catalog.Schema) bool {
-		replaced := s.Database == final && isPermanent(&s)
-		if replaced {
+	for s := range snap.Schemas.In(final) {
+		if isPermanent(s) {
+			step.RemovedSchemas = append(step.RemovedSchemas, s.ID)
 			step.RemovedEntries = append(step.RemovedEntries, s.ID)
 		}
-		return replaced
-	})
-	for i := range step.Schemas {
-		if step.Schemas[i].Database == db.OID {
-			step.Schemas[i].Database = final
-		}
+	}
+	for s := range snap.Schemas.In(db.OID) {
+		published := *s
+		published.Database = final
+		step.Schemas = append(step.Schemas, published)
 	}
 	return final
 }

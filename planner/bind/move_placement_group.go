@@ -157,7 +157,7 @@ func (r *Resolver) PlacementGroupTables(n ast.TableName) ([]*catalog.Table, erro
 		path = []object.OID{schema.ID}
 	}
 	for _, schema := range path {
-		if tables := catalog.TablesByGroupName(r.config.Catalog.GroupedTables, schema, n.Name, 0); tables != nil {
+		if tables := r.config.Catalog.TablesByGroupName(schema, n.Name, 0); tables != nil {
 			return tables, nil
 		}
 	}

@@ -71,8 +71,8 @@ func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, for
 	if err != nil || key == "" {
 		return ""
 	}
-	for _, id := range slices.Sorted(maps.Keys(snap.Groups)) {
-		switch g := snap.Groups[id]; {
+	for _, id := range slices.Sorted(snap.Groups.Keys()) {
+		switch g := snap.Groups.Get(id); {
 		case groupsName(g) != groups || !isPermanentIn(snap, g):
 		case g.InSchemaGroup():
 			if snap.SchemaGroupKey(g) == key {
@@ -165,7 +165,7 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 		return b.tenantGroupsName, nil
 	}
 	names := make(map[string]bool)
-	for _, g := range snap.Groups {
+	for g := range snap.Groups.Values() {
 		if name := groupsName(g); !names[name] && (wanted == "" || name == wanted) && isPermanentIn(snap, g) {
 			names[name] = true
 		}

@@ -487,7 +487,7 @@ func (a *tableAlterer) setSchema(x *ast.SetSchema) error {
 		return pgerror.New(pgerror.DuplicateTable, "relation %q already exists in schema %q", a.table.Name, schema.Name)
 	}
 	if g := a.table.Placement.Group; g.Name != "" && !a.table.Follows() {
-		if others := catalog.TablesByGroupName(a.binder.Config.Catalog.GroupedTables, schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
+		if others := a.binder.Config.Catalog.TablesByGroupName(schema.ID, g.Name, a.table.ID); others != nil && others[0].Placement.Group.ID != g.ID {
 			return pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist in schema %q", g.Name, schema.Name)
 		}
 	}

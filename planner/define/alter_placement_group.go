@@ -107,7 +107,7 @@ func (b *binder) otherGroupMember(t *catalog.Table) *catalog.Table {
 	if !t.Grouped() {
 		return nil
 	}
-	for _, other := range catalog.GroupTables(b.Config.Catalog.GroupedTables, t.Placement.Group.ID) {
+	for _, other := range b.Config.Catalog.GroupTables(t.Placement.Group.ID) {
 		if other.ID != t.ID && !other.Follows() {
 			return other
 		}

@@ -155,7 +155,7 @@ func (b *binder) createCollation(s *ast.CreateCollation) (*plan.Plan, error) {
 	default:
 		return nil, err
 	}
-	return &plan.Plan{Tag: "CREATE COLLATION", Root: out}, b.checkCatalogCapacity()
+	return &plan.Plan{Tag: "CREATE COLLATION", Root: out}, nil
 }
 
 func (b *binder) newCollation(s *ast.CreateCollation) (*catalog.Collation, error) {

@@ -20,11 +20,6 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 	if len(s.Text) > 4*maxDefinitionBytes { // above the oracle's limit; it would have to decode the text in one step
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "comment is too long (%d bytes)", len(s.Text))
 	}
-	if s.Text != "" {
-		if err := b.checkCatalogCapacity(); err != nil {
-			return nil, err
-		}
-	}
 	if s.On == "role" {
 		return b.commentRole(s)
 	}

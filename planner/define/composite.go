@@ -21,7 +21,7 @@ func (b *binder) createComposite(s *ast.CreateComposite) (*plan.Plan, error) {
 		return nil, bind.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name, Composite: &catalog.Composite{}}
-	if err := cmp.Or(b.checkNewTypeName(&d), b.checkCatalogCapacity()); err != nil {
+	if err := b.checkNewTypeName(&d); err != nil {
 		return nil, err
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
@@ -157,7 +157,7 @@ func (b *binder) objectSelecting(d *catalog.Definition, attribute string) string
 	selects := func(text catalog.StoredText) bool {
 		return bind.SelectsField(b.Context, text, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute)
 	}
-	for _, schema := range snap.Schemas {
+	for _, schema := range snap.Schemas.Sorted() {
 		for _, t := range snap.TablesIn(schema.ID) {
 			if slices.ContainsFunc(t.Texts(), selects) {
 				return map[bool]string{false: "a policy on table ", true: "view "}[t.View != nil] + t.Name

@@ -175,7 +175,7 @@ func (b *binder) templateUsed() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(snap.Schemas, func(s catalog.Schema) bool {
+	return slices.ContainsFunc(snap.Schemas.Sorted(), func(s catalog.Schema) bool {
 		return s.Database == template.OID && !strings.HasPrefix(s.Name, catalog.TemporaryPrefix) &&
 			(s.Name != "public" || len(snap.TablesIn(s.ID))+len(snap.DefinitionsIn(s.ID)) > 0)
 	})
@@ -271,9 +271,9 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	b.Privileges.RequireOwnership(of.OID, of.Class)
 	b.Config.Catalog = b.Config.Catalog.ForDatabase(of.OID)
 	d.spec.Definitions = append(d.spec.Definitions, of.Ref())
-	for i := range b.Config.Catalog.Schemas {
-		if schema := &b.Config.Catalog.Schemas[i]; schema.Database == of.OID {
-			d.addSchema(schema)
+	for _, schema := range b.Config.Catalog.Schemas.Sorted() {
+		if schema.Database == of.OID {
+			d.addSchema(&schema)
 		}
 	}
 	for _, p := range b.Config.Catalog.Publications() {

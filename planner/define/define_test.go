@@ -150,7 +150,7 @@ func describeCatalog(s *catalog.Snapshot) map[string]description {
 		}
 		add(d.OID, d.Class, title, describeDefinition(s, d)...)
 	}
-	for _, schema := range s.Schemas {
+	for _, schema := range s.Schemas.Sorted() {
 		if !schema.Dropped {
 			add(schema.ID, catalog.SchemaClass, "schema "+schema.Name)
 		}

@@ -128,8 +128,8 @@ func (b *binder) usersOf(id object.OID) ([]dependentObject, error) {
 	definitions, tables := snap.DefinitionsUsing(id), snap.TablesUsing(id)
 	if d := snap.Definitions.Get(id); snap.TableByOID(id) == nil && (d == nil || d.Class == catalog.ExtensionClass) {
 		definitions, tables = nil, nil // the catalog does not index the uses of extensions and their types
-		for i := range snap.Schemas {
-			definitions, tables = append(definitions, snap.DefinitionsIn(snap.Schemas[i].ID)...), append(tables, snap.TablesIn(snap.Schemas[i].ID)...)
+		for _, schema := range snap.Schemas.Sorted() {
+			definitions, tables = append(definitions, snap.DefinitionsIn(schema.ID)...), append(tables, snap.TablesIn(schema.ID)...)
 		}
 	}
 	for _, d := range snap.ExtensionTypes() {

@@ -28,9 +28,6 @@ func (b *binder) createDomain(s *ast.CreateDomain) (*plan.Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := b.checkCatalogCapacity(); err != nil {
-		return nil, err
-	}
 	d.Domain = &catalog.Domain{Base: base}
 	if below != nil {
 		if below.Array {

@@ -61,9 +61,6 @@ func (b *binder) createEnum(s *ast.CreateEnum) (*plan.Plan, error) {
 	if err := b.checkLabels(s.Labels); err != nil {
 		return nil, err
 	}
-	if err := b.checkCatalogCapacity(); err != nil {
-		return nil, err
-	}
 	d.Enum = catalog.NewEnum(s.Labels)
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}}
 	return &plan.Plan{Tag: "CREATE TYPE", Root: out}, nil

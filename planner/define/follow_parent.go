@@ -145,7 +145,7 @@ func (b *binder) haveSameMeaning(x, y groupColumn) bool {
 // checkGroupMeaning rejects a table that joins existing placement groups if foreign keys show that one of its group
 // columns identifies something else than that of the other tables. Its rows would share groups with unrelated rows.
 func (b *binder) checkGroupMeaning(t *catalog.Table, g catalog.PlacementGroup) error {
-	members := slices.DeleteFunc(catalog.TablesByGroupName(b.Config.Catalog.GroupedTables, t.Schema, g.Name, t.ID), func(m *catalog.Table) bool {
+	members := slices.DeleteFunc(b.Config.Catalog.TablesByGroupName(t.Schema, g.Name, t.ID), func(m *catalog.Table) bool {
 		return m.Follows() || m.Placement.Group.Columns != g.Columns
 	})
 	for i, column := range t.PrimaryKey[:g.Columns] {

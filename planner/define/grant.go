@@ -30,11 +30,6 @@ func (b *binder) grant(s *ast.Grant) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "grantor must be current user")
 		}
 	}
-	if !s.Revoke {
-		if err := b.checkCatalogCapacity(); err != nil {
-			return nil, err
-		}
-	}
 	var err error
 	if g.Roles, err = b.grantees(s.Roles); err != nil {
 		return nil, err

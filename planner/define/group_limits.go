@@ -54,7 +54,7 @@ func (b *binder) placementGroupsToLimit(name ast.TableName) (*catalog.Table, err
 	if err != nil {
 		return nil, err
 	}
-	g := b.Config.Catalog.Groups[tables[0].Placement.Group.ID]
+	g := b.Config.Catalog.Groups.Get(tables[0].Placement.Group.ID)
 	if g == nil {
 		return nil, pgerror.NotSupported("limiting placement groups in the transaction that creates them")
 	}

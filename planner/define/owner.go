@@ -59,8 +59,8 @@ func (b *binder) allEntries() []*catalog.Entry {
 	for id, d := range snap.Definitions.All() {
 		add(id, d.Class)
 	}
-	for i := range snap.Schemas {
-		add(snap.Schemas[i].ID, catalog.SchemaClass)
+	for schema := range snap.Schemas.All() {
+		add(schema.ID, catalog.SchemaClass)
 	}
 	add(catalog.Database, catalog.DatabaseClass)
 	for i := range snap.Policies {
@@ -72,12 +72,9 @@ func (b *binder) allEntries() []*catalog.Entry {
 // databaseEntries returns the catalog entries of the objects in the current database and of the objects that all
 // databases share.
 func (b *binder) databaseEntries() []*catalog.Entry {
-	snap, own := b.Config.Catalog, make(map[object.OID]bool)
-	for i := range snap.Schemas {
-		own[snap.Schemas[i].ID] = true
-	}
+	snap := b.Config.Catalog
 	return slices.DeleteFunc(b.allEntries(), func(e *catalog.Entry) bool {
-		return e.Class != catalog.DatabaseClass && e.Class != catalog.PlacementPolicyClass && !own[snap.SchemaOf(e)] &&
+		return e.Class != catalog.DatabaseClass && e.Class != catalog.PlacementPolicyClass && snap.SchemaByID(snap.SchemaOf(e)) == nil &&
 			!snap.HasPublication(snap.Definitions.Get(e.OID))
 	})
 }

@@ -157,7 +157,7 @@ func (a *tableAlterer) renameInPolicyOptions(from, to string) {
 
 // otherMemberHasColumn reports whether a table that shares the placement groups of t shows the named column to the policy.
 func (b *binder) otherMemberHasColumn(t *catalog.Table, name string) bool {
-	return t.Grouped() && slices.ContainsFunc(catalog.GroupTables(b.Config.Catalog.GroupedTables, t.Placement.Group.ID), func(m *catalog.Table) bool {
+	return t.Grouped() && slices.ContainsFunc(b.Config.Catalog.GroupTables(t.Placement.Group.ID), func(m *catalog.Table) bool {
 		return m.ID != t.ID && !m.Follows() && slices.ContainsFunc(m.Columns, func(c catalog.Column) bool { return c.HasName(name) })
 	})
 }
@@ -169,7 +169,7 @@ func (a *tableAlterer) changeSharedPolicy(change func(*catalog.Placement)) {
 	if !a.table.Grouped() {
 		return
 	}
-	for _, m := range catalog.GroupTables(a.binder.Config.Catalog.GroupedTables, a.table.Placement.Group.ID) {
+	for _, m := range a.binder.Config.Catalog.GroupTables(a.table.Placement.Group.ID) {
 		if !a.binder.followsTransitively(m, a.base) {
 			change(&a.mutableTable(m).Placement)
 		}

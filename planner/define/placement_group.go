@@ -150,7 +150,7 @@ func (b *binder) joinPlacementGroups(t *catalog.Table, g catalog.PlacementGroup,
 	if t.OID != 0 {
 		owner = snap.Entry(t.OID, catalog.TableClass).Owner
 	}
-	for _, member := range catalog.TablesByGroupName(snap.GroupedTables, t.Schema, g.Name, t.ID) {
+	for _, member := range snap.TablesByGroupName(t.Schema, g.Name, t.ID) {
 		e := snap.Entry(member.OID, catalog.TableClass)
 		if !named && e.Owner != owner { // another role could have taken the name to attach its table to this one
 			return g, pgerror.New(pgerror.DuplicateObject, "placement groups %q already exist", g.Name).

@@ -34,7 +34,7 @@ func (b *binder) createPublication(s *ast.CreatePublication) (*plan.Plan, error)
 		return nil, b.Privileges.ErrorOr(err)
 	}
 	change := catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}
-	return &plan.Plan{Tag: "CREATE PUBLICATION", Root: &plan.ChangeDefinitions{Change: change}}, b.checkCatalogCapacity()
+	return &plan.Plan{Tag: "CREATE PUBLICATION", Root: &plan.ChangeDefinitions{Change: change}}, nil
 }
 
 func (b *binder) checkNewPublicationName(name string) error {

@@ -88,8 +88,8 @@ func (a *tableAlterer) applyRequirements() error {
 	if !t.Rules.RequiresRegion() || t.Rules.SameRegions(&a.base.Rules) || t.Rules.RegionKey == 0 && !snap.Cluster.HasRegions() {
 		return nil
 	}
-	if g := &t.Placement.Group; g.ID != 0 && len(slices.DeleteFunc(catalog.GroupTables(snap.GroupedTables, g.ID), (*catalog.Table).Follows)) > 1 {
-		if shared := snap.Groups[g.ID]; shared == nil || !shared.Rules.SameRegions(&t.Rules) {
+	if g := &t.Placement.Group; g.ID != 0 && len(slices.DeleteFunc(snap.GroupTables(g.ID), (*catalog.Table).Follows)) > 1 {
+		if shared := snap.Groups.Get(g.ID); shared == nil || !shared.Rules.SameRegions(&t.Rules) {
 			return pgerror.NotSupported("changing the region of a table that shares its placement groups with other tables").
 				WithHint("Set a new value for option %q in the same statement, and then do the same for each of the other tables.", catalog.GroupNameOption)
 		}

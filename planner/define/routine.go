@@ -33,7 +33,7 @@ func (b *binder) routineSchema(name ast.TableName) (object.OID, error) {
 		return 0, bind.WithoutPosition(err)
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
-	return schema, b.checkCatalogCapacity()
+	return schema, nil
 }
 
 // createRoutine binds CREATE FUNCTION and CREATE PROCEDURE.

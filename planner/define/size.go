@@ -7,18 +7,16 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// Every node keeps all table and type definitions in memory, and that memory is not charged to any client. The size
-// of one definition and the total size are therefore limited. In addition, the oracle and every partition apply a
-// schema change in a few log entries, each of which decodes the definition at about 15 ns per byte.
+// The oracle and every partition apply a schema change in a few log entries, each of which decodes the definition at about 15 ns
+// per byte. The size of one definition is therefore limited. The oracle limits the size of all definitions together.
 const (
 	maxDefinitionBytes = 128 << 10
-	maxCatalogBytes    = 128 << 20
 	// maxEncodedBytes limits a definition as encoded in the log. The encoding adds overhead to small fields, and
 	// some characters take six bytes.
 	maxEncodedBytes = 3 * maxDefinitionBytes
 )
 
-// checkTableSize fails if t's definition is too large or the catalog is full.
+// checkTableSize fails if t's definition is too large.
 func (b *binder) checkTableSize(t *catalog.Table) error {
 	if size := t.Size(); size > maxDefinitionBytes {
 		return errTooLarge(t, size)
@@ -26,21 +24,12 @@ func (b *binder) checkTableSize(t *catalog.Table) error {
 	if size := len(command.AppendTable(nil, t)); size > maxEncodedBytes {
 		return errTooLarge(t, size*maxDefinitionBytes/maxEncodedBytes+1)
 	}
-	return b.checkCatalogCapacity()
+	return nil
 }
 
 func errTooLarge(t *catalog.Table, size int) error {
 	return pgerror.New(pgerror.ProgramLimitExceeded, "the definition of table %q is too large", t.Name).
 		WithDetail("Its defaults, constraints, policies and names total %d bytes, but the maximum is %d.", size, maxDefinitionBytes)
-}
-
-// checkCatalogCapacity fails if the catalog is full. Statements that enlarge the catalog call it.
-func (b *binder) checkCatalogCapacity() error {
-	if all := b.Config.Catalog.Size(); all > maxCatalogBytes {
-		return pgerror.New(pgerror.ProgramLimitExceeded, "the definitions of all tables and types are too large").
-			WithDetail("Including comments and privileges they total %d bytes, but the maximum is %d.", all, maxCatalogBytes)
-	}
-	return nil
 }
 
 // fold performs constant folding on an expression of a definition and checks the size of the result.

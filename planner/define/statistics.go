@@ -53,7 +53,7 @@ func (b *binder) createStatistics(s *ast.CreateStatistics) (*plan.Plan, error) {
 		return nil, err
 	}
 	out.Change = catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: b.Config.Role}
-	return p, b.checkCatalogCapacity()
+	return p, nil
 }
 
 // statisticsTable looks up the table of a new statistics object, and requires its ownership.

@@ -28,7 +28,7 @@ func (x *Executor) SweepCumulativeStatistics() {
 		}
 	}
 	x.cumulative.Sweep(exists)
-	x.groupWork.Retain(func(id object.TableID) bool { return snap.Groups[id] != nil })
+	x.groupWork.Retain(func(id object.TableID) bool { return snap.Groups.Get(id) != nil })
 }
 
 // sample implements statistics.Config.Sample, and counts the sample as an analysis of the table.

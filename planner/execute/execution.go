@@ -112,7 +112,11 @@ func (e *Execution) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return e.run(ctx, m)
+	err = e.run(ctx, m)
+	if m == asCommand && errors.Is(err, catalog.ErrNeedsTransaction) {
+		return e.run(ctx, ownTxn)
+	}
+	return err
 }
 
 // attemptRunner implements scans.Runner.

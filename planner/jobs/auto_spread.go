@@ -111,8 +111,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 	}
 	due, unsettled := make(map[tableOwner]bool), make(map[object.OID]bool)
 	settled := now.Add(-settlingTime(c)).UnixMicro()
-	for i := range snap.Schemas {
-		s := &snap.Schemas[i]
+	for s := range snap.Schemas.All() {
 		if snap.IsStaged(s) {
 			continue
 		}

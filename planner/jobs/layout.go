@@ -37,7 +37,7 @@ func GroupMoves(latest func() *catalog.Snapshot, cancel func(context.Context, ca
 	return Kind{Name: "group move", List: func(context.Context) (list []Job, _ error) {
 		snap := latest()
 		for _, pin := range snap.Cluster.GroupPins {
-			t := snap.Groups[pin.Group.Kind()]
+			t := snap.Groups.Get(pin.Group.Kind())
 			if t == nil || !pin.Pending() {
 				continue
 			}

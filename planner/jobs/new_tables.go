@@ -53,14 +53,14 @@ func (tj *tenantJoiner) list(context.Context) (list []Job, _ error) {
 
 func (tj *tenantJoiner) findJobs(snap *catalog.Snapshot) map[joinKey]Job {
 	jobs := make(map[joinKey]Job)
-	for id, g := range snap.Groups {
+	for id, g := range snap.Groups.All() {
 		if g.InSchemaGroup() || g.Rules.Restricts() || snap.InStagedSchema(g) || snap.Temporary(g) {
 			continue
 		}
 		if s := snap.SchemaByID(g.Schema); s == nil || snap.Cluster.DatabasePin(s.Database) != nil {
 			continue
 		}
-		tenant := catalog.TenantTable(catalog.GroupTables(snap.GroupedTables, id))
+		tenant := catalog.TenantTable(snap.GroupTables(id))
 		if tenant == nil || tenant.Shadow {
 			continue
 		}
@@ -83,8 +83,8 @@ func (tj *tenantJoiner) findJobs(snap *catalog.Snapshot) map[joinKey]Job {
 // table out of the placement had the chance to include it.
 func tablesNewerThan(snap *catalog.Snapshot, tenant *catalog.Table) map[object.OID]object.SchemaVersion {
 	versions, owner := make(map[object.OID]object.SchemaVersion), ownerOf(snap, tenant)
-	for i := range snap.Schemas {
-		for _, t := range snap.StoredTablesIn(snap.Schemas[i].ID) {
+	for schema := range snap.Schemas.All() {
+		for _, t := range snap.StoredTablesIn(schema.ID) {
 			isNewer := t.OID > object.OID(tenant.Placement.Group.ID) // both come from one counter
 			if isNewer && canSpread(t) && !t.Spread.Undone && !snap.Temporary(t) && ownerOf(snap, t) == owner {
 				versions[t.OID] = t.Version

@@ -171,7 +171,7 @@ func (r *rowEmitter) searchedSchemas(columns ...string) []catalog.Schema {
 			return nil
 		}
 	}
-	return r.Schemas
+	return r.schemas()
 }
 
 // named finds the relations whose name is the value. Each of schemaColumns holds the schema of such a relation.

@@ -135,7 +135,7 @@ func (s *Source) hidesSpread(t *catalog.Table) bool {
 		return false
 	}
 	placedByUser := func(other *catalog.Table) bool { return !placedByServer(other) }
-	return !t.Grouped() || t.InSchemaGroup() || !slices.ContainsFunc(catalog.GroupTables(s.GroupedTables, t.Placement.Group.ID), placedByUser)
+	return !t.Grouped() || t.InSchemaGroup() || !slices.ContainsFunc(s.GroupTables(t.Placement.Group.ID), placedByUser)
 }
 
 func placedByServer(t *catalog.Table) bool {

@@ -76,7 +76,7 @@ func (r *rowEmitter) dependencyOwners() (list []object.OID, err error) {
 	if on, ok := r.filterValue("refobjid"); ok {
 		return r.dependentsOf(r.ctx, on)
 	}
-	for _, schema := range r.Schemas {
+	for _, schema := range r.schemas() {
 		for _, t := range r.TablesIn(schema.ID) {
 			list = append(list, t.OID)
 		}

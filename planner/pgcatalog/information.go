@@ -390,7 +390,7 @@ func infoCheckConstraints(r *rowEmitter) {
 // infoSchemata computes information_schema.schemata, which lists the schemas that the current role owns or has a
 // privilege on, except for schema ssmr.
 func infoSchemata(r *rowEmitter) {
-	for _, schema := range r.Schemas {
+	for _, schema := range r.schemas() {
 		e := r.Entry(schema.ID, catalog.SchemaClass)
 		if schema.ID == catalog.ServerSchema || r.Actor != nil && !r.Actor.Owns(e) && r.Actor.Rights(e)&privilege.Create == 0 && r.Actor.Rights(e)&privilege.Usage == 0 {
 			continue

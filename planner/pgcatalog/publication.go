@@ -150,7 +150,7 @@ func attnumVector(t *catalog.Table, columns []int) datum.Datum {
 // publishedTables returns all tables that a publication includes.
 func (s *Source) publishedTables(p *catalog.Publication) (list []catalog.PublishedTable) {
 	p = s.LiveMembers(p)
-	for _, schema := range s.Schemas {
+	for _, schema := range s.schemas() {
 		if !p.AllTables && !slices.Contains(p.Schemas, schema.ID) {
 			continue
 		}

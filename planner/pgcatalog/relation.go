@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/plan"
 )
@@ -81,7 +82,7 @@ func (k *relationSet) add(r *systemRelation) {
 	if r.kind == functionKind {
 		return
 	}
-	schema := (&catalog.Snapshot{Schemas: catalog.SystemSchemas()}).Schema(r.Schema).ID
+	schema := systemSchemaOID(r.Schema)
 	r.class = classRow{oid: r.oid, schema: schema, name: r.Name, kind: r.kind, system: r}
 	k.all, k.byOID[r.oid], k.byClassName[catalog.QualifiedName{Schema: schema, Name: r.Name}] = append(k.all, r), r, r
 }
@@ -212,3 +213,8 @@ func integer[I ~int | ~int8 | ~int16 | ~int32 | ~int64 | ~uint16 | ~uint32 | ~ui
 }
 
 var yes, no = datum.NewBool(true), datum.NewBool(false)
+
+func systemSchemaOID(name string) object.OID {
+	list := catalog.SystemSchemas()
+	return list[slices.IndexFunc(list, func(s catalog.Schema) bool { return s.Name == name })].ID
+}

@@ -38,7 +38,7 @@ func testSource(t *testing.T) *Source {
 			Columns: []int{1}, Mode: catalog.OriginTrigger, Constraint: true}},
 		Placement: catalog.Placement{Policy: "column", Options: map[string]string{"columns": "id"}},
 	}
-	snap := &catalog.Snapshot{Schemas: catalog.SystemSchemas(), Roles: catalog.PredefinedRoles()}
+	snap := &catalog.Snapshot{Schemas: catalog.NewSchemaSet(catalog.SystemSchemas()...), Roles: catalog.PredefinedRoles()}
 	snap.SetTables(map[object.TableID]*catalog.Table{})
 	for _, table := range []*catalog.Table{account, testView(16400, "amount", false), testView(16410, "amount_then", true)} {
 		snap.PutTable(table)

@@ -42,7 +42,7 @@ func emitSecurityLabels(r *rowEmitter, describe func(kind string, schema object.
 	}
 	// If a dump restores the setting, an empty label undoes its effect on the schemas that are not placement groups.
 	placesNew := slices.ContainsFunc(r.Snapshot.Settings, func(s catalog.Setting) bool { return s.Name == catalog.SchemaPlacementSetting }) &&
-		slices.ContainsFunc(r.Schemas, func(s catalog.Schema) bool { return s.IsGroup() })
+		slices.ContainsFunc(r.schemas(), func(s catalog.Schema) bool { return s.IsGroup() })
 	for _, s := range r.searchedSchemas("objoid") {
 		created := s.ID >= catalog.FirstOID && s.Name != "public" && !catalog.IsOtherTempSchema(s.Name, "")
 		if s.IsGroup() && !slices.ContainsFunc(r.StoredTablesIn(s.ID), r.hidesSpread) || placesNew && created {

@@ -15,7 +15,7 @@ func pgShdepend(r *rowEmitter) {
 	databaseOf := make(map[object.OID]object.OID) // schema OID to database OID
 	for _, d := range append(r.Databases(), &catalog.Definition{}) {
 		in := r.ForDatabase(d.OID)
-		for _, schema := range in.Schemas {
+		for schema := range in.Schemas.All() {
 			databaseOf[schema.ID] = in.DatabaseOID()
 		}
 	}

@@ -20,9 +20,9 @@ type SnapshotIndex struct {
 	*catalog.Snapshot
 	owners *ownerIndexes
 
-	schemas     func() map[object.OID]*catalog.Schema
-	bySchema    sync.Map           // caches classesIn
-	classes     func() []*classRow // all relations, in OID order
+	schemas     func() []catalog.Schema // sorted by name
+	bySchema    sync.Map                // caches classesIn
+	classes     func() []*classRow      // all relations, in OID order
 	definitions func() map[catalog.ObjectClass][]*catalog.Definition
 
 	// partsIndexed and dependentsIndexed are true once the fields of owners cover this snapshot.
@@ -39,7 +39,7 @@ func NewSnapshotIndex(s *catalog.Snapshot) *SnapshotIndex {
 
 func newSnapshotIndex(s *catalog.Snapshot, owners *ownerIndexes) *SnapshotIndex {
 	x := &SnapshotIndex{Snapshot: s, owners: owners}
-	x.schemas = sync.OnceValue(x.mapSchemas)
+	x.schemas = sync.OnceValue(s.Schemas.Sorted)
 	x.classes, x.definitions = sync.OnceValue(x.listClasses), sync.OnceValue(x.groupDefinitions)
 	return x
 }
@@ -71,25 +71,6 @@ func (c *SnapshotIndexCache) Of(s *catalog.Snapshot) *SnapshotIndex {
 	}
 	c.latest[s.Database] = x
 	return x
-}
-
-func (x *SnapshotIndex) mapSchemas() map[object.OID]*catalog.Schema {
-	byID := make(map[object.OID]*catalog.Schema, len(x.Schemas))
-	for i := range x.Schemas {
-		byID[x.Schemas[i].ID] = &x.Schemas[i]
-	}
-	return byID
-}
-
-// SchemaByID is like the snapshot's method, but takes constant time.
-func (x *SnapshotIndex) SchemaByID(id object.OID) *catalog.Schema { return x.schemas()[id] }
-
-// SchemaName is like the snapshot's method, but takes constant time.
-func (x *SnapshotIndex) SchemaName(id object.OID) string {
-	if schema := x.SchemaByID(id); schema != nil {
-		return schema.Name
-	}
-	return ""
 }
 
 // table returns the table or view of the current database with the given OID, or nil if there is none.
@@ -132,8 +113,8 @@ func (x *SnapshotIndex) classesIn(schema object.OID) (list []*classRow) {
 }
 
 func (x *SnapshotIndex) listClasses() (list []*classRow) {
-	for i := range x.Schemas {
-		list = append(list, x.classesIn(x.Schemas[i].ID)...)
+	for _, schema := range x.schemas() {
+		list = append(list, x.classesIn(schema.ID)...)
 	}
 	return sortClasses(list)
 }
@@ -147,8 +128,8 @@ func sortClasses(list []*classRow) []*classRow {
 // groupDefinitions leaves out the sequences, which are numerous and are listed as relations.
 func (x *SnapshotIndex) groupDefinitions() map[catalog.ObjectClass][]*catalog.Definition {
 	all := make(map[catalog.ObjectClass][]*catalog.Definition)
-	for i := range x.Schemas {
-		for _, d := range x.DefinitionsIn(x.Schemas[i].ID) {
+	for _, schema := range x.schemas() {
+		for _, d := range x.DefinitionsIn(schema.ID) {
 			if d.Sequence == nil {
 				all[d.Class] = append(all[d.Class], d)
 			}

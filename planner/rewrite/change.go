@@ -86,8 +86,9 @@ func (j *job) planChange(ctx context.Context, snap *catalog.Snapshot, firstOID o
 		}
 	}
 	next := withUnverifiedMarks(snap, preview.Catalog())
-	for i := range next.Schemas {
-		after := &next.Schemas[i]
+	schemas, _ := catalog.DiffSchemas(snap.Schemas, next.Schemas)
+	for i := range schemas {
+		after := &schemas[i]
 		if before := snap.SchemaByID(after.ID); before != nil && before.Placement != after.Placement {
 			c.schemas = append(c.schemas, replacement[catalog.Schema]{before, after})
 		}

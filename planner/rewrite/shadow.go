@@ -15,7 +15,7 @@ func (c *change) stagedOIDs() int { return 1 + len(c.tables) }
 // stageShadows returns the step that adds a shadow table for each rewritten table. Each schema gets a namesake in a database that
 // does not exist, so no session sees the shadow tables, while placement policies and errors see the real names.
 func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version uint64) *catalog.StagingStep {
-	step, database := &catalog.StagingStep{Schemas: snap.Schemas}, oids[0]
+	step, database := new(catalog.StagingStep), oids[0]
 	copyEntry := func(from, to object.OID, class catalog.ObjectClass) {
 		e := *snap.Entry(from, class)
 		e.OID, e.Comments, e.Limits = to, nil, catalog.LimitSet{}
@@ -28,7 +28,7 @@ func (c *change) stageShadows(snap *catalog.Snapshot, oids []object.OID, version
 		}
 		if from := t.after.Schema; schemas[from] == 0 {
 			s := catalog.Schema{ID: oids[1+len(schemas)], Name: snap.SchemaName(from), Database: database, Placement: t.after.Placement.Schema}
-			schemas[from], step.Schemas = s.ID, catalog.WithSchema(step.Schemas, s)
+			schemas[from], step.Schemas = s.ID, append(step.Schemas, s)
 			copyEntry(from, s.ID, catalog.SchemaClass)
 		}
 		shadow := c.shadowOf(t.after)
@@ -70,9 +70,11 @@ func (c *change) replaceTables(snap *catalog.Snapshot, shadows []*catalog.Table,
 	step := &catalog.StagingStep{RemovedTables: c.rewrittenIDs()}
 	staged := make(map[object.OID]bool)
 	for _, shadow := range shadows {
+		if !staged[shadow.Schema] {
+			step.RemovedSchemas = append(step.RemovedSchemas, shadow.Schema)
+		}
 		staged[shadow.OID], staged[shadow.Schema] = true, true
 	}
-	step.Schemas = slices.DeleteFunc(slices.Clone(snap.Schemas), func(s catalog.Schema) bool { return staged[s.ID] })
 	step.RemovedEntries = slices.Sorted(maps.Keys(staged))
 	for _, t := range c.tables {
 		next := *t.after
@@ -115,7 +117,7 @@ func (c *change) replaceSchemas(snap *catalog.Snapshot, step *catalog.StagingSte
 			return routing.ErrReplan
 		}
 		next.Version = uint64(version)
-		step.Schemas = catalog.WithSchema(step.Schemas, next)
+		step.Schemas = append(step.Schemas, next)
 	}
 	return nil
 }

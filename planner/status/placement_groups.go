@@ -15,7 +15,7 @@ const groupRowBytes = 1 << 10
 func placementGroupRows(ctx context.Context, in Source, snap *catalog.Snapshot, viewer Viewer) ([][]datum.Datum, error) {
 	visible, readable := make(map[object.TableID]*catalog.Table), make(map[object.TableID]bool)
 	limits := make(map[object.TableID]*catalog.LimitSet)
-	for id, g := range snap.Groups {
+	for id, g := range snap.Groups.All() {
 		if isVisible(snap, g) {
 			visible[id], readable[id] = g, viewer.Actor.MayReadPlacement(g)
 			limits[id] = new(snap.LimitsOf(id))
@@ -76,7 +76,7 @@ type PlacementGroupDescription struct {
 // DescribePlacementGroup returns what actor may know about a placement group. It reports false if the placement
 // group's tables do not exist in snap's database.
 func DescribePlacementGroup(snap *catalog.Snapshot, actor *catalog.Actor, id object.ID) (d PlacementGroupDescription, ok bool) {
-	g := snap.Groups[id.Table()]
+	g := snap.Groups.Get(id.Table())
 	if !isVisible(snap, g) {
 		return d, false
 	}

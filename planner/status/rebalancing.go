@@ -32,7 +32,7 @@ func rebalancingRows(ctx context.Context, in Source, snap *catalog.Snapshot, act
 	}
 	var out [][]datum.Datum
 	for _, r := range list {
-		g := snap.Groups[r.Group]
+		g := snap.Groups.Get(r.Group)
 		if !isVisible(snap, g) {
 			continue
 		}

@@ -263,7 +263,7 @@ func moveRows(ctx context.Context, in Source, snap *catalog.Snapshot) ([][]datum
 		name, schema := datum.Null, datum.Null
 		if t := snap.Tables.Get(m.Table); isVisible(snap, t) {
 			name, schema = text(t.Name), text(snap.SchemaName(t.Schema))
-		} else if g := snap.Groups[m.Table]; isVisible(snap, g) {
+		} else if g := snap.Groups.Get(m.Table); isVisible(snap, g) {
 			name, schema = text(g.ForPolicy().Placement.Group.Name), text(snap.SchemaName(g.Schema))
 		}
 		out[i] = []datum.Datum{

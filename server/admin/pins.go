@@ -174,7 +174,7 @@ func checkDestination(snap *catalog.Snapshot, pin catalog.NodePin, responds bool
 func checkGroupDestination(snap *catalog.Snapshot, pin catalog.NodePin, rejected *pgerror.Error) error {
 	c := &snap.Cluster
 	group, _ := pin.GroupID()
-	if snap.Groups[group.Table()] == nil {
+	if snap.Groups.Get(group.Table()) == nil {
 		return pgerror.New(pgerror.UndefinedObject, "the placement group no longer exists")
 	}
 	if len(group.Key()) > maxPinnedKey {

@@ -91,16 +91,17 @@ func TestMoveGroup(t *testing.T) {
 		"cancel":            {during: func(*catalog.Snapshot) {}, want: "57014", pins: withdrawn},
 		"cancel with rows":  {during: lead, want: "40003", pins: withdrawn},
 		"old version":       {before: func(s *catalog.Snapshot) { s.Cluster.Version = format.MinVersion }, want: "requires format version", pins: "[]"},
-		"dropped":           {before: func(s *catalog.Snapshot) { s.Groups = nil }, want: "42704", pins: "[]"},
+		"dropped":           {before: func(s *catalog.Snapshot) { s.Groups.Delete(1) }, want: "42704", pins: "[]"},
 		"long key":          {key: strings.Repeat("x", maxPinnedKey+1), want: "54000", pins: "[]"},
-		"table requirement": {before: func(s *catalog.Snapshot) { s.Groups[1].Rules.Require = map[string]string{"disk": "ssd"} }, want: "55000", pins: "[]"},
+		"table requirement": {before: func(s *catalog.Snapshot) { s.Groups.Get(1).Rules.Require = map[string]string{"disk": "ssd"} }, want: "55000", pins: "[]"},
 		"node labels":       {before: func(s *catalog.Snapshot) { s.Partitions[0].Require = map[string]string{"disk": "ssd"} }, want: "55000", pins: "[]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
 			defer cancel(nil)
 			a, r := newAdmin(3)
-			r.snap.Cluster.Version, r.snap.Groups = format.Version, map[object.TableID]*catalog.Table{1: {}}
+			r.snap.Cluster.Version = format.Version
+			r.snap.Groups.Set(1, &catalog.Table{})
 			a.Ping = func(context.Context, object.NodeID) error { return nil }
 			a.Record = watchedRecord{r, func() {
 				if len(r.snap.Cluster.GroupPins) > 0 {
@@ -122,7 +123,8 @@ func TestMoveGroup(t *testing.T) {
 func TestGiveNode(t *testing.T) {
 	a, r := newAdmin(5)
 	c := &r.snap.Cluster
-	c.Version, r.snap.Groups = format.Version, map[object.TableID]*catalog.Table{1: {}}
+	c.Version = format.Version
+	r.snap.Groups.Set(1, &catalog.Table{})
 	c.Nodes[0].Labels = map[string]string{"region": "us"}
 	for i := 1; i < len(c.Nodes); i++ {
 		c.Nodes[i].Labels = map[string]string{"region": "eu"}

@@ -190,7 +190,7 @@ func databasesOf(snap *catalog.Snapshot) map[object.OID]Database {
 func (r *Runner) pinnedGroupsOf(snap *catalog.Snapshot) map[catalog.PinnedGroup]PlacementGroup {
 	groups := make(map[catalog.PinnedGroup]PlacementGroup)
 	for _, pin := range snap.Cluster.GroupPins {
-		if t := snap.Groups[pin.Group.Kind()]; t != nil {
+		if t := snap.Groups.Get(pin.Group.Kind()); t != nil {
 			id := r.cfg.PinnedGroup(pin.Group)
 			groups[pin.Group] = PlacementGroup{
 				Description: "a placement group of " + t.ForPolicy().Placement.Group.Name,

@@ -111,7 +111,7 @@ func (c *LeaderCheck) partition(ctx context.Context, query url.Values) object.Pa
 	}
 	query.Set("schema", cmp.Or(query.Get("schema"), "public"))
 	if schema := snap.ForDatabase(database).Schema(query.Get("schema")); known && schema != nil {
-		if tables := catalog.TablesByGroupName(snap.GroupedTables, schema.ID, query.Get("group"), 0); len(tables) > 0 {
+		if tables := snap.TablesByGroupName(schema.ID, query.Get("group"), 0); len(tables) > 0 {
 			if id, err := routing.ParsePlacementKey(tables[0], query["key"], nil); err == nil {
 				return c.locate(ctx, tables[0], id)
 			}

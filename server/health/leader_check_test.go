@@ -34,7 +34,7 @@ func (c *twoLeaders) Confirm(context.Context, []object.ID) ([]catalog.LocationIn
 
 func newTwoLeaders() *twoLeaders {
 	c := &twoLeaders{snap: catalog.Snapshot{
-		Schemas:    []catalog.Schema{{ID: catalog.PublicSchema, Name: "public"}},
+		Schemas:    catalog.NewSchemaSet(catalog.Schema{ID: catalog.PublicSchema, Name: "public"}),
 		Partitions: []catalog.Partition{{ID: 1}, {ID: 2, RaftGroup: 1}},
 		Cluster:    catalog.Cluster{RaftGroups: []catalog.RaftGroup{{ID: 0}, {ID: 1}}},
 	}}

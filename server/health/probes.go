@@ -212,7 +212,7 @@ func (r Readiness) checkLeaders(ctx context.Context) error {
 // unready, a load balancer would cut off its clients too.
 func hasAvailableDatabase(snap *catalog.Snapshot, unreachable map[object.RaftGroupID]bool) bool {
 	tables := make(map[object.OID][]*catalog.Table)
-	for _, s := range snap.Schemas {
+	for s := range snap.Schemas.All() {
 		tables[s.Database] = append(tables[s.Database], snap.TablesIn(s.ID)...)
 	}
 	for _, list := range tables {

@@ -1,6 +1,7 @@
 package limits
 
 import (
+	"cmp"
 	"log/slog"
 	"os"
 	"runtime/debug"
@@ -13,6 +14,11 @@ import (
 // Memory returns the memory limit of the process (limits.memory) in bytes.
 func Memory(cfg *configs.Config) int64 {
 	return cfg.Limits.Memory.Resolve(memory.SystemLimit(os.DirFS("/")))
+}
+
+// CatalogBytes returns the memory budget of the catalog (limits.catalog).
+func CatalogBytes(cfg *configs.Config) int64 {
+	return cmp.Or(cfg.Limits.CatalogBytes, Memory(cfg)/2)
 }
 
 // HeapBytes returns the part of Memory that is available to the Go heap.

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/planner/usage"
 )
 
@@ -242,6 +243,12 @@ var sections = []struct {
 		{"ssmr_storage_compaction_debt_bytes", gauge, "store", "Estimated data that compactions still have to rewrite.", stores(func(s storage.Stats) int64 { return s.CompactionDebt })},
 		{"ssmr_storage_write_stalls_total", counter, "store", "Times that writes were blocked until flushes or compactions had caught up.", stores(func(s storage.Stats) int64 { return s.WriteStalls })},
 	}},
+	{"Catalog", []family{
+		{"ssmr_catalog_bytes", gauge, "", "Estimated memory of the catalog on one node. Only the nodes with a replica of the oracle report the metrics of the catalog.",
+			catalogUsage(func(u *oracle.CatalogUsage) int64 { return u.Bytes })},
+		{"ssmr_catalog_limit_bytes", gauge, "", "Value of limits.catalog. Beyond it, statements that enlarge the catalog fail.",
+			catalogUsage(func(u *oracle.CatalogUsage) int64 { return u.Budget })},
+	}},
 	{"Change log and clocks", changeLogFamilies},
 	{"Backups", []family{
 		{"ssmr_backup_last_success_timestamp_seconds", gauge, "", "Time of the last successful backup of the whole cluster, or 0. Subtract it from time() to get the backup's age.",
@@ -273,6 +280,14 @@ func serving(collect func(*Serving, series)) func(*Snapshot, series) {
 			collect(s.Serving, out)
 		}
 	}
+}
+
+func catalogUsage(value func(*oracle.CatalogUsage) int64) func(*Snapshot, series) {
+	return serving(func(s *Serving, out series) {
+		if s.Catalog != nil {
+			out.add(float64(value(s.Catalog)))
+		}
+	})
 }
 
 func fromCounter(name string) func(*Snapshot, series) {

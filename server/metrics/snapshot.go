@@ -67,7 +67,8 @@ type Serving struct {
 	Counters map[string]int64 // this node's rows of ssmr.counters
 	Cache    catalog.CacheStats
 	Moves    oracle.MoveStats
-	Plugins  map[string]int // number of plugins by state
+	Catalog  *oracle.CatalogUsage // nil if the node has no replica of the oracle
+	Plugins  map[string]int       // number of plugins by state
 }
 
 // Allocator describes this node's allocator, which has steps only while the node leads the oracle.

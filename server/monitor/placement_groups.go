@@ -77,7 +77,7 @@ func (m *Monitor) LocateGroups(ctx context.Context, groups []status.PlacementGro
 	snap := m.deps.Catalog.Catalog()
 	existing := groups[:0]
 	for i, g := range groups {
-		t := snap.Groups[g.ID.Table()]
+		t := snap.Groups.Get(g.ID.Table())
 		if t == nil {
 			continue
 		}
@@ -168,7 +168,7 @@ func (m *Monitor) PartitionsOfGroups(ctx context.Context, groups []object.ID) ([
 		if parts[i] = l.Partition; l.Partition != 0 {
 			continue
 		}
-		if t := snap.Groups[groups[i].Table()]; t != nil && t.Placement.Static {
+		if t := snap.Groups.Get(groups[i].Table()); t != nil && t.Placement.Static {
 			parts[i] = snap.Home(t, groups[i]).Partition
 		}
 	}

@@ -20,20 +20,15 @@ type ReplicaUsage struct {
 // LocalUsage sums the usage of a node's replicas by database. It omits the usage that no split can divide: reference
 // tables, and the scans of spread tables.
 func LocalUsage(snap *catalog.Snapshot, replicas map[object.PartitionID]map[object.TableID]service.TableUsage) (list []ReplicaUsage) {
-	placements := make(map[object.TableID]*catalog.Placement)
-	for t := range snap.Tables.Values() {
-		placements[t.ID] = &t.Placement
-		for i := range t.Indexes {
-			if entries := t.Indexes[i].Entries; entries != 0 {
-				placements[entries] = &t.Placement
-			}
-		}
-	}
 	for partition, tables := range replicas {
 		w := catalog.Weights{Databases: make(map[object.HashSlot]catalog.Usage)}
 		for id, u := range tables {
-			switch p := placements[id]; {
-			case p == nil || p.Replicated || u == service.TableUsage{}:
+			t := snap.RowTable(id)
+			if t == nil {
+				continue
+			}
+			switch p := &t.Placement; {
+			case p.Replicated || u == service.TableUsage{}:
 			case p.IsAuto():
 				w.Databases[p.Slot] = w.Databases[p.Slot].Plus(catalog.Usage{Bytes: u.Bytes, Load: int64(math.Round(u.Load))})
 			default:

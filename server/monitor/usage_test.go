@@ -13,9 +13,9 @@ import (
 func TestUsageOmitsIndivisibleLoad(t *testing.T) {
 	const auto, entries, hashed, reference, dropped = 1, 2, 3, 4, 5
 	snap := new(catalog.Snapshot)
-	snap.Tables.Set(auto, &catalog.Table{ID: auto, Placement: catalog.AutoPlacement(7), Indexes: []catalog.Index{{Entries: entries}}})
-	snap.Tables.Set(hashed, &catalog.Table{ID: hashed})
-	snap.Tables.Set(reference, &catalog.Table{ID: reference, Placement: catalog.Placement{Replicated: true}})
+	snap.PutTable(&catalog.Table{ID: auto, Placement: catalog.AutoPlacement(7), Indexes: []catalog.Index{{Entries: entries}}})
+	snap.PutTable(&catalog.Table{ID: hashed})
+	snap.PutTable(&catalog.Table{ID: reference, Placement: catalog.Placement{Replicated: true}})
 	u := service.TableUsage{Bytes: 100, Load: 10, ScanLoad: 4}
 	node := LocalUsage(snap, map[object.PartitionID]map[object.TableID]service.TableUsage{
 		1: {auto: u, entries: u, hashed: u, reference: u, dropped: u},

@@ -243,7 +243,7 @@ func (p *levelPlan) destination(t *tenant, from *leader) (chosen object.Partitio
 
 func (p *levelPlan) allows(t *tenant, partition *catalog.Partition) bool {
 	return !slices.ContainsFunc(t.groups, func(group object.ID) bool {
-		table := p.snap.Groups[group.Table()]
+		table := p.snap.Groups.Get(group.Table())
 		if table == nil {
 			return true
 		}

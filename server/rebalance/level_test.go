@@ -121,7 +121,7 @@ func TestLevelingNeedsReason(t *testing.T) {
 		"old version": {change: func(s *catalog.Snapshot) { s.Cluster.Version = format.MinVersion }},
 		"splitting":   {change: func(s *catalog.Snapshot) { s.Cluster.RaftGroups[0].Split = new(catalog.RaftGroupSplit) }},
 		"closed":      {change: func(s *catalog.Snapshot) { s.Partitions[1].Closed = true }},
-		"required":    {change: func(s *catalog.Snapshot) { s.Groups[peopleGroups].Rules.Require = map[string]string{"disk": "ssd"} }},
+		"required":    {change: func(s *catalog.Snapshot) { s.Groups.Get(peopleGroups).Rules.Require = map[string]string{"disk": "ssd"} }},
 		"reserved":    {change: func(s *catalog.Snapshot) { s.Cluster.GroupPins = []catalog.NodePin{{Node: "n2"}} }},
 		"database": {change: func(s *catalog.Snapshot) {
 			s.Cluster.Weights.Databases = map[object.HashSlot]catalog.Usage{1: {Load: 400}}

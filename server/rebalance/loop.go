@@ -130,7 +130,7 @@ func (l *Loop) Run(ctx context.Context) {
 func (l *Loop) updateNames(snap *catalog.Snapshot) {
 	names := make(map[object.TableID]*groupName)
 	if l.deps.Active() {
-		for id, g := range snap.Groups {
+		for id, g := range snap.Groups.All() {
 			t := snap.TableByOID(g.OID)
 			if t == nil {
 				continue

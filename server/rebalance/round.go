@@ -176,7 +176,7 @@ func (r *round) balanceOf(groups []status.PlacementGroup, cooldown time.Duration
 // policy or its options have changed, or if leveling has been turned off.
 func (r *round) budget() (placement.Budget, bool) {
 	snap := r.deps.Oracle.Catalog()
-	g := snap.Groups[r.id]
+	g := snap.Groups.Get(r.id)
 	if g == nil || r.leveled && !isLeveled(&snap.Cluster, g) || g.Placement.Policy != r.report.Policy || !maps.Equal(g.Placement.Options, r.table.Placement.Options) {
 		return placement.Budget{}, false
 	}

@@ -39,7 +39,7 @@ func (r *round) readTenants(ctx context.Context, groups []status.PlacementGroup)
 	if !r.table.Placement.IsPlugin || r.table.InSchemaGroup() {
 		return new(tenantRows)
 	}
-	members := catalog.GroupTables(r.deps.Oracle.Catalog().GroupedTables, r.id)
+	members := r.deps.Oracle.Catalog().GroupTables(r.id)
 	t := catalog.TenantTable(slices.DeleteFunc(members, func(t *catalog.Table) bool { return t.Shadow }))
 	if t == nil {
 		return new(tenantRows)

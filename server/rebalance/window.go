@@ -100,7 +100,7 @@ func targetsOf(snap *catalog.Snapshot, s *workload.Sample) (targets []target) {
 		}
 		next := target{partition: a.Partition}
 		if len(a.ID) > 0 {
-			if id := snap.DirectoryID(object.ID(a.ID)); snap.Groups[id.Table()] != nil {
+			if id := snap.DirectoryID(object.ID(a.ID)); snap.Groups.Get(id.Table()) != nil {
 				next.group = id
 			}
 		}

@@ -104,7 +104,7 @@ func TestNoEligiblePartition(t *testing.T) {
 // TestPoliciesSeeTheSchema checks that a placement policy receives the name of the table's schema.
 func TestPoliciesSeeTheSchema(t *testing.T) {
 	f := newFixture(t, nil)
-	f.catalog.change(func(next *catalog.Snapshot) { next.Schemas = catalog.SystemSchemas() })
+	f.catalog.change(func(next *catalog.Snapshot) { next.Schemas = catalog.NewSchemaSet(catalog.SystemSchemas()...) })
 	d, err := f.tableInfoFor(table("hash", func(t *catalog.Table) { t.Schema = catalog.PublicSchema }))
 	if err != nil || d.table.Schema != "public" {
 		t.Errorf("it is %+v, %v", d, err)

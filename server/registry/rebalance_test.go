@@ -115,7 +115,7 @@ func TestRelatedGroupPartitions(t *testing.T) {
 	of := rooms()
 	f.catalog.change(func(next *catalog.Snapshot) {
 		next.PutTable(of)
-		next.Groups = map[object.TableID]*catalog.Table{70: of}
+		next.Groups.Set(70, of)
 	})
 	f.where = map[object.ID]object.PartitionID{groupOf(t, of, "de"): 3}
 	f.catalog.policies(catalog.PlacementPolicy{Name: "remote", Plugin: f.program("balances")})

@@ -47,7 +47,7 @@ func resolveRelatedGroups(snap *catalog.Snapshot, t *catalog.Table, near []place
 // groupsNamed returns the descriptor shared by the placement groups that have the given group name in t's schema, or
 // nil if there is none.
 func groupsNamed(snap *catalog.Snapshot, t *catalog.Table, name string) *catalog.Table {
-	for _, g := range snap.Groups {
+	for g := range snap.Groups.Values() {
 		if g.Schema == t.Schema && g.Placement.Group.Name == name {
 			return g
 		}

@@ -110,7 +110,7 @@ func (t *trial) unitOf(a *workload.Access) object.ID {
 		return ""
 	}
 	id := t.Catalog.DirectoryID(object.ID(a.ID))
-	if t.usesPolicy(t.Catalog.Groups[id.Table()]) {
+	if t.usesPolicy(t.Catalog.Groups.Get(id.Table())) {
 		return id
 	}
 	if table := t.Catalog.Tables.Get(id.Table()); t.usesPolicy(table) && !table.Grouped() && !a.Search {

@@ -13,6 +13,7 @@
 //	go run ./tests/bench -only requests -rounds 3  # CPU time per request of an application, on one server each
 //	go run ./tests/bench -only tpch -scale 0.1  # reporting queries modeled on TPC-H, on one server each
 //	go run ./tests/bench -only plans -rounds 9  # statements of ORMs and job queues, on one server each
+//	go run ./tests/bench -only catalog          # a node with 100 schemas of 10 tables against one with 20,000
 //	go run ./tests/bench -only schema           # creating and dumping 500 tables, and temporary tables, on one server each
 //	go run ./tests/bench -only queue            # a job queue and an import, at their start and at their end
 //	go run ./tests/bench -only backup           # BACKUP and RESTORE of 1 GB, against pg_dump and pg_restore

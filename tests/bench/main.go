@@ -64,6 +64,7 @@ type options struct {
 	time            time.Duration
 	rounds          int
 	vectors         int
+	schemas         int
 	only            []string
 	nodes           int
 	groups          int
@@ -104,6 +105,7 @@ func main() {
 	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
 	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate and noisytenant 30s)")
 	flag.IntVar(&o.vectors, "vectors", 10_000, "number of candidates in the workload vectors, in steps of 10,000")
+	flag.IntVar(&o.schemas, "schemas", 20_000, "number of schemas in the large catalog of -only catalog")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
 	flag.IntVar(&o.backupMegabytes, "backup-megabytes", 1000, "size of the table in the backup benchmark")
 	flag.IntVar(&o.dataMegabytes, "data-megabytes", 5000, "size of the table for -only smallmemory")

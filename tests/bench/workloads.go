@@ -24,6 +24,7 @@ var standaloneWorkloads = []struct {
 	{"regroup", "the longest pause of a client while 1,000,000 rows are placed by tenant", runRegroup},
 	{"singlenode", "pgbench -i, TPC-B and index builds on one server each, with default settings", runSingleNode},
 	{"schema", "creating and dumping 500 tables, and temporary tables, in an empty and a large catalog", runSchema},
+	{"catalog", "creating a schema, connecting, planning, restarting and memory, with 100 and with -schemas schemas of 10 tables", runCatalog},
 	{"scans", "statements that read 500,000 rows", runScans},
 	{"gin", "selective lookups in gin and expression indexes on 100,000 rows", runGIN},
 	{"vectors", "exact search for nearest neighbours, compared with pgvector", runVectors},

@@ -40,6 +40,7 @@ var classified = map[string]struct {
 	"limits.change-log":                            {1, "Change log"},
 	"limits.change-log-age":                        {1, "Change log"},
 	"oracle/state/consumers.go":                    {2, "Replication slots"},
+	"limits.catalog":                               {1, "Catalog"},
 	"oracle/state/catalog_quota.go":                {1, "Catalog"},
 	"planner/jobs/runner.go":                       {1, "Background jobs"},
 	"partitions/service/index_load.go":             {1, "Index builds"},

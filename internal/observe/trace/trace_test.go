@@ -29,7 +29,7 @@ var orders = &catalog.Table{
 }
 
 func snapshot() *catalog.Snapshot {
-	return &catalog.Snapshot{Schemas: []catalog.Schema{{ID: 20000, Name: "shop"}}, Partitions: []catalog.Partition{
+	return &catalog.Snapshot{Schemas: catalog.NewSchemaSet(catalog.Schema{ID: 20000, Name: "shop"}), Partitions: []catalog.Partition{
 		{ID: 1, PartitionLimits: catalog.PartitionLimits{Labels: map[string]string{"region": "eu"}}}, {ID: 2, PartitionLimits: catalog.PartitionLimits{Closed: true}},
 	}}
 }

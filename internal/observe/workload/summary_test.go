@@ -38,7 +38,7 @@ func TestSummarize(t *testing.T) {
 
 func TestCurrent(t *testing.T) {
 	const unchanged, altered, temporary, otherDatabase, dropped = 1, 2, 3, 4, 5
-	snap := &catalog.Snapshot{Schemas: []catalog.Schema{{ID: 1, Name: "public"}, {ID: 2, Name: catalog.TemporaryPrefix + "7"}}}
+	snap := &catalog.Snapshot{Schemas: catalog.NewSchemaSet(catalog.Schema{ID: 1, Name: "public"}, catalog.Schema{ID: 2, Name: catalog.TemporaryPrefix + "7"})}
 	snap.SetTables(map[object.TableID]*catalog.Table{
 		unchanged:     {ID: unchanged, OID: unchanged, Schema: 1},
 		altered:       {ID: altered, OID: altered, Schema: 1, Version: 1},

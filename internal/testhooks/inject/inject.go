@@ -52,6 +52,7 @@ const (
 	MoveSteps        Limit = "move-steps"        // the rows in one step of a move or slot split
 	VersionFloor     Limit = "version-floor"     // the departed objects that partitions remember
 	BuildSteps       Limit = "build-steps"       // the rows in one step of an index build or a directory backfill
+	CatalogPieces    Limit = "catalog-pieces"    // the descriptors in one piece of a catalog change, and the tables in one claim
 	RaftLog          Limit = "raft-log"          // the log entries between Raft snapshots, and those kept afterwards
 	ReplayLog        Limit = "replay-log"        // the statements that a transaction records for replay
 	LocationCache    Limit = "location-cache"    // the size of a node's cache of locations
@@ -63,6 +64,6 @@ const (
 func Limits() []Limit {
 	return []Limit{
 		ReadChunks, RequestTargets, CommitChunks, LeaderEvaluation, StagedCache, BulkLoad, LockCounts,
-		MoveSteps, VersionFloor, BuildSteps, RaftLog, ReplayLog, LocationCache, ColumnCache, WorkMem,
+		MoveSteps, VersionFloor, BuildSteps, CatalogPieces, RaftLog, ReplayLog, LocationCache, ColumnCache, WorkMem,
 	}
 }

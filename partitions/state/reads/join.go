@@ -162,7 +162,7 @@ const maxJoinedSpans = 1 << 12
 func (q *Query) joinedTables() (tables []object.TableID, copies []command.Span) {
 	if len(q.read.PushdownExpr) > compute.MaxBoundedBytes {
 		all := command.Span{Start: object.NewID(object.TableID(0).Copies(), nil), End: stored.LastID}
-		return q.schema.Members[q.t.Desc.Placement.Group.ID], []command.Span{all}
+		return q.schema.Members.Get(q.t.Desc.Placement.Group.ID), []command.Span{all}
 	}
 	if prog, failure := q.m.ExprCache.Get(q.read.PushdownExpr); failure == nil {
 		for i := range prog.Joins {

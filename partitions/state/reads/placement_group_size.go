@@ -72,7 +72,7 @@ func (m *Partition) PlacementGroupSize(ctx context.Context, group object.ID, bud
 		return size, false, err
 	}
 	schema := m.PublishedSchema.Load()
-	for _, id := range schema.Members[group.Table()] {
+	for _, id := range schema.Members.Get(group.Table()) {
 		t, span, part := schema.Tables.Get(id).Desc, command.GroupSpan(id, group), m.tableSize(id)
 		switch {
 		case t.IndexEntries || t.Shadow || part.Objects == 0 || r.hidden.Has(span.Start):

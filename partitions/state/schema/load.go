@@ -41,7 +41,7 @@ func (v *Schema) loadTable(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	desc, err := command.DecodeTable(value)
+	desc, err := command.DecodeSharedTable(value)
 	if err != nil {
 		return err
 	}

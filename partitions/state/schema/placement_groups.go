@@ -10,18 +10,14 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// addPlacementGroupMember adds a table to Members if it uses placement groups. The caller must own the schema's
-// maps.
+// addPlacementGroupMember adds a table to Members if it uses placement groups.
 func (v *Schema) addPlacementGroupMember(d *catalog.Table) {
 	if !d.Grouped() {
 		return
 	}
-	if v.Members == nil {
-		v.Members = make(map[object.TableID][]object.TableID)
-	}
 	group := d.Placement.Group.ID
-	at, _ := slices.BinarySearch(v.Members[group], d.ID)
-	v.Members[group] = slices.Insert(slices.Clone(v.Members[group]), at, d.ID)
+	at, _ := slices.BinarySearch(v.Members.Get(group), d.ID)
+	v.Members.Set(group, slices.Insert(slices.Clone(v.Members.Get(group)), at, d.ID))
 }
 
 // removePlacementGroupMember removes a table from Members.
@@ -31,18 +27,18 @@ func (v *Schema) removePlacementGroupMember(id object.TableID) {
 		return
 	}
 	group := t.Desc.Placement.Group.ID
-	left := slices.DeleteFunc(slices.Clone(v.Members[group]), func(other object.TableID) bool { return other == id })
+	left := slices.DeleteFunc(slices.Clone(v.Members.Get(group)), func(other object.TableID) bool { return other == id })
 	if len(left) == 0 {
-		delete(v.Members, group)
+		v.Members.Delete(group)
 	} else {
-		v.Members[group] = left
+		v.Members.Set(group, left)
 	}
 }
 
 // Knows reports whether the schema recognizes id. That is the case for the id of a current or dropped table, and for
 // the id of a set of placement groups that a current table uses.
 func (v *Schema) Knows(id object.TableID) bool {
-	return v.Tables.Get(id) != nil || v.Dropped.Has(id) || v.Members[id] != nil
+	return v.Tables.Get(id) != nil || v.Dropped.Has(id) || v.Members.Get(id) != nil
 }
 
 // PlacementTable returns a table whose descriptor defines the placement of id, which may be an object id or a
@@ -54,7 +50,7 @@ func (v *Schema) PlacementTable(id object.ID) *Table {
 	if t := v.Tables.Get(id.Table()); t != nil {
 		return t
 	}
-	members := v.Members[id.Table()]
+	members := v.Members.Get(id.Table())
 	if members == nil {
 		return nil
 	}
@@ -79,7 +75,7 @@ func (v *Schema) ownsPlacementGroup(src MarkerSource, t *Table, id object.ID) (b
 // PlacementGroupSpans returns the key spans of a placement group's rows, one per member table.
 func (v *Schema) PlacementGroupSpans(group object.ID) []command.Span {
 	var spans []command.Span
-	for _, t := range v.Members[group.Table()] {
+	for _, t := range v.Members.Get(group.Table()) {
 		spans = append(spans, command.GroupSpan(t, group))
 	}
 	return spans

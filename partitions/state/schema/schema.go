@@ -14,7 +14,7 @@ import (
 type Schema struct {
 	Partition object.PartitionID
 	Tables    persistent.Map[object.TableID, *Table]
-	Members   map[object.TableID][]object.TableID // sorted member tables of each placement group set; the slices are immutable
+	Members   persistent.Map[object.TableID, []object.TableID] // sorted member tables of each placement group set; the slices are immutable
 	Dropped   TableSet
 	Slots     *Slots
 	Floor     object.LocationVersion
@@ -26,7 +26,7 @@ type Schema struct {
 // CloneMaps replaces the schema's maps with copies. Call it on a shallow copy of a published schema before modifying
 // the maps.
 func (v *Schema) CloneMaps() {
-	v.Dropped, v.Members = maps.Clone(v.Dropped), maps.Clone(v.Members)
+	v.Dropped = maps.Clone(v.Dropped)
 }
 
 // SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.

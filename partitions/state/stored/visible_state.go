@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions/state/objects"
@@ -20,7 +21,7 @@ type VisibleState struct {
 	// PlacementGroups is keyed by the id of each set of placement groups. For the placement groups in those sets,
 	// VisibleState.Marker reads the marker through the Store's cache. The field must therefore be set only if the
 	// Store has a cache.
-	PlacementGroups map[object.TableID][]object.TableID
+	PlacementGroups persistent.Map[object.TableID, []object.TableID]
 	// Marked, if not nil, saves the lookups of markers in most tables. An insert then needs a single lookup, which cannot be torn.
 	Marked *MarkedTables
 }
@@ -91,7 +92,7 @@ func (s *VisibleState) Marker(id object.ID) (Marker, bool, error) {
 	if s.Marked.Excludes(id.Table()) {
 		return Marker{}, false, nil
 	}
-	if s.PlacementGroups[id.Table()] != nil {
+	if s.PlacementGroups.Get(id.Table()) != nil {
 		return s.Stored().PlacementGroupMarker(id)
 	}
 	return s.Stored().Marker(id)

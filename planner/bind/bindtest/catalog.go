@@ -27,7 +27,7 @@ type Catalog struct {
 
 // NewCatalog returns the catalog of an empty database named app.
 func NewCatalog() *Catalog {
-	s := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}, Schemas: catalog.SystemSchemas()}
+	s := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}, Schemas: catalog.NewSchemaSet(catalog.SystemSchemas()...)}
 	s.Cluster.Version = format.Supported().Max
 	return &Catalog{next: 100, Snapshot: s, Base: bind.Config{Catalog: s, PlacementPolicies: placementPolicies{s}, Database: "app",
 		Parse: dialect.Parse, Session: &sqlfn.Session{TransactionTime: 86400_000_000}}}
@@ -140,7 +140,7 @@ func (c *Catalog) group(t *catalog.Table) {
 		return
 	}
 	g.ID = t.ID + 1000
-	for id, other := range c.Snapshot.Groups {
+	for id, other := range c.Snapshot.Groups.All() {
 		if other.Placement.Group.Name == g.Name {
 			g.ID = id
 		}

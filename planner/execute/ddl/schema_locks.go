@@ -98,7 +98,7 @@ func (dx *executor) lockForPlacement(ctx context.Context, c *plan.ChangeSchema) 
 func (dx *executor) emptiedSchemaGroups(leaving []*catalog.Table) (schemas []object.OID) {
 	committed, counts := dx.svc.deps.Catalog.Catalog(), make(map[object.OID]int)
 	for _, t := range leaving {
-		if t != nil && t.InSchemaGroup() && committed.Groups[t.Placement.Group.ID] != nil {
+		if t != nil && t.InSchemaGroup() && committed.Groups.Get(t.Placement.Group.ID) != nil {
 			counts[t.Schema]++
 		}
 	}

@@ -38,7 +38,7 @@ func (svc *Service) ChangeLimits(ctx context.Context, kind object.TableID, edit 
 	var loop retry.Loop
 	for {
 		snap := svc.deps.Catalog.Catalog()
-		g := snap.Groups[kind]
+		g := snap.Groups.Get(kind)
 		if g == nil {
 			return routing.ErrReplan
 		}

@@ -39,12 +39,12 @@ func TestRestoreOfLargeObjects(t *testing.T) {
 func TestRestoreIgnoresQuotas(t *testing.T) { testcluster.Run(t, testRestoreIgnoresQuotas) }
 
 func testRestoreIgnoresQuotas(t *testing.T) {
-	nodes, url := testcluster.Start(t, 3).Nodes, "file://"+t.TempDir()
+	nodes, url := testcluster.Start(t, 3, "--limits-catalog", "32MiB").Nodes, "file://"+t.TempDir()
 	admin := connect(t, nodes[0], "postgres")
 	query(t, admin, "CREATE USER tenant; ALTER ROLE tenant SET ssmr.catalog_share = 1")
 	query(t, admin, "CREATE DATABASE shop")
 	shop := connect(t, nodes[1], "shop")
-	for i := range 60 { // the quota is 100
+	for i := range 60 { // the quota is about 100
 		query(t, shop, "CREATE SCHEMA s%d AUTHORIZATION tenant", i)
 	}
 	if _, err := admin.Exec(harness.StepContext(t), "CREATE DATABASE clone TEMPLATE shop"); harness.SQLState(err) != "53400" {
@@ -78,4 +78,31 @@ func testBackupIgnoresUncommittedSchemaChanges(t *testing.T) {
 	for i := range changes {
 		expect(t, target, fmt.Sprintf("SELECT count(*) FROM t%d t WHERE t::text = '(' || id || ',7)'", i), "[100]")
 	}
+}
+
+// TestLargeSchemaChanges runs statements whose descriptors do not fit into one log entry, and restores their result.
+func TestLargeSchemaChanges(t *testing.T) { testcluster.Run(t, testLargeSchemaChanges) }
+
+func testLargeSchemaChanges(t *testing.T) {
+	const subtables = 45 // with 100 kB each
+	nodes, url := testcluster.Start(t, 3, "--limits-memory", "2GiB").Nodes, "file://"+t.TempDir()
+	admin := connect(t, nodes[0], "postgres")
+	query(t, admin, "CREATE DATABASE shop")
+	shop := connect(t, nodes[1], "shop")
+	query(t, shop, "CREATE TABLE event (id int PRIMARY KEY, note text DEFAULT '%s') PARTITION BY LIST (id)", strings.Repeat("x", 45_000))
+	for i := range subtables {
+		query(t, shop, "CREATE TABLE event_%d PARTITION OF event FOR VALUES IN (%[1]d); COMMENT ON TABLE event_%[1]d IS '%s'", i, strings.Repeat("x", 30_000))
+	}
+	for _, sql := range []string{
+		"INSERT INTO event (id) VALUES (1)", "TRUNCATE event", "INSERT INTO event (id) VALUES (2)",
+		"ALTER TABLE event ADD COLUMN n int DEFAULT 7", "GRANT SELECT ON ALL TABLES IN SCHEMA public TO PUBLIC",
+	} {
+		query(t, shop, "%s", sql)
+	}
+	query(t, admin, "BACKUP TO '%s'", url)
+	query(t, admin, "RESTORE DATABASE shop AS copy FROM '%s'", url)
+	expect(t, connect(t, nodes[2], "copy"), "SELECT id + n FROM event", "[9]")
+	query(t, shop, "DROP TABLE event")
+	query(t, admin, "DROP DATABASE copy WITH (FORCE)")
+	expect(t, shop, "SELECT count(*) FROM pg_class WHERE relname LIKE 'event%'", "[0]")
 }

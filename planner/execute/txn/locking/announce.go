@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"reflect"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
@@ -69,5 +68,5 @@ func changesOnlyTemporary(before, after *catalog.Snapshot) bool {
 			return false
 		}
 	}
-	return len(temporary) > 0 && slices.Equal(before.Schemas, after.Schemas) && reflect.DeepEqual(before.Roles, after.Roles)
+	return len(temporary) > 0 && before.Schemas == after.Schemas && reflect.DeepEqual(before.Roles, after.Roles)
 }

@@ -10,9 +10,9 @@ import (
 // A dump must not start again because of objects that it cannot read.
 func TestChangesObjectsIgnoresOtherDatabases(t *testing.T) {
 	const database, own, temporary, foreign = 7, 100, 101, 102
-	empty := &catalog.Snapshot{Schemas: []catalog.Schema{
-		{ID: own, Name: "s", Database: database}, {ID: temporary, Name: catalog.TemporaryPrefix + "1", Database: database}, {ID: foreign, Name: "s"},
-	}}
+	empty := &catalog.Snapshot{Schemas: catalog.NewSchemaSet(
+		catalog.Schema{ID: own, Name: "s", Database: database}, catalog.Schema{ID: temporary, Name: catalog.TemporaryPrefix + "1", Database: database}, catalog.Schema{ID: foreign, Name: "s"},
+	)}
 	for schema, want := range map[object.OID]bool{own: true, temporary: false, foreign: false} {
 		created := *empty
 		created.PutTable(&catalog.Table{ID: 200, OID: 200, Schema: schema, Name: "t", Version: 1})

@@ -26,10 +26,8 @@ func partitionsOfRows(snap *catalog.Snapshot, tables []*catalog.Table) []object.
 }
 
 func tablesOfDatabase(snap *catalog.Snapshot, database object.OID) (tables []*catalog.Table) {
-	for i := range snap.Schemas {
-		if s := &snap.Schemas[i]; s.Database == database {
-			tables = append(tables, snap.TablesIn(s.ID)...)
-		}
+	for s := range snap.Schemas.In(database) {
+		tables = append(tables, snap.TablesIn(s.ID)...)
 	}
 	return tables
 }

@@ -26,7 +26,7 @@ func TestRestorePieces(t *testing.T) {
 		roles = catalog.WithRole(roles, catalog.Role{ID: object.RoleID(firstOID) + object.RoleID(i), Name: fmt.Sprint("r", i), Comment: strings.Repeat("<", maxComments)})
 	}
 	commit := RestoreChanges(txn, RestoreCommit, base, &catalog.StagingStep{Roles: roles})
-	pieces := commit.SplitCommit()
+	pieces := commit.Split(&base.Cluster)
 	if len(pieces) < 2 {
 		t.Fatalf("the commit has %d pieces, want several", len(pieces))
 	}
