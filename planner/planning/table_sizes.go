@@ -18,6 +18,8 @@ const (
 	maxSizeAge = 30 * time.Second
 	// maxEmptySizeAge replaces maxSizeAge for a table that was empty or did not exist when the sizes were fetched.
 	maxEmptySizeAge = time.Second
+	// sizePausePerTable raises both ages in a large catalog. A fetch lists all tables, at about a fiftieth of this time for each.
+	sizePausePerTable = 25 * time.Microsecond
 	// sizeFetchTimeout limits how long planning waits for table sizes.
 	sizeFetchTimeout = 200 * time.Millisecond
 )
@@ -77,7 +79,8 @@ func (k *TableSizes) Rows(ctx context.Context, t *catalog.Table) (int64, bool) {
 		size.Objects, known = rows, true
 	}
 	age := now.Sub(k.fetchedAt)
-	ask := age > maxSizeAge || size.Objects == 0 && age > maxEmptySizeAge // the table may have been created or filled since
+	pause := time.Duration(len(k.size)) * sizePausePerTable
+	ask := age > max(maxSizeAge, pause) || size.Objects == 0 && age > max(maxEmptySizeAge, pause) // the table may have been created or filled since
 	if ask {
 		k.fetchedAt = now // concurrent callers keep using the old sizes
 	}

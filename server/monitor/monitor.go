@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/catalog/occupancy"
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -87,7 +88,8 @@ type Replacements interface {
 // Monitor implements status.Source. It is safe for concurrent use.
 type Monitor struct {
 	Replacements
-	deps Dependencies
+	occupancy occupancy.Tracker
+	deps      Dependencies
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -176,12 +178,12 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 // because a partial sum would be misleading. The hidden tables of global indexes are included.
 func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
 	snap := m.deps.Catalog.Catalog()
-	tables := slices.Collect(snap.Tables.Values())
-	used := snap.PartitionsOf(tables...)
+	used := m.occupancy.All(snap)
 	asked := slices.DeleteFunc(slices.Clone(snap.Partitions), func(p catalog.Partition) bool { return !slices.Contains(used, p.ID) })
-	out := make(map[object.TableID]status.Size, len(tables))
+	statuses := m.partitionStatuses(ctx, asked) // first, because listing a large catalog may use up the caller's timeout
+	out := make(map[object.TableID]status.Size, snap.Tables.Len())
 	owners := make(map[object.TableID]*catalog.Table) // of the hidden tables
-	for _, t := range tables {
+	for t := range snap.Tables.Values() {
 		out[t.ID] = status.Size{}
 		for i := range t.Indexes {
 			if id := t.Indexes[i].Entries; id != 0 {
@@ -190,7 +192,7 @@ func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Siz
 			}
 		}
 	}
-	for i, s := range m.partitionStatuses(ctx, asked) {
+	for i, s := range statuses {
 		if s == nil {
 			maps.DeleteFunc(out, func(id object.TableID, _ status.Size) bool {
 				return slices.Contains(snap.PartitionsOf(cmp.Or(owners[id], snap.Tables.Get(id))), asked[i].ID)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/catalog/occupancy"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
@@ -25,18 +26,20 @@ func partitionsOfRows(snap *catalog.Snapshot, tables []*catalog.Table) []object.
 	return snap.PartitionsOf(tables...)
 }
 
-func tablesOfDatabase(snap *catalog.Snapshot, database object.OID) (tables []*catalog.Table) {
-	for s := range snap.Schemas.In(database) {
-		tables = append(tables, snap.TablesIn(s.ID)...)
-	}
-	return tables
-}
-
-// databasePartitions remembers the partitions of databases for one catalog, because listing them visits every table.
+// databasePartitions remembers the partitions of databases for one catalog.
 type databasePartitions struct {
+	tracker    occupancy.Tracker
 	mu         sync.Mutex
 	catalog    *catalog.Snapshot
 	byDatabase map[object.OID][]object.PartitionID
+}
+
+// list is like partitionsOfRows for the tables of a database.
+func (c *databasePartitions) list(snap *catalog.Snapshot, database object.OID) []object.PartitionID {
+	if parts := c.tracker.OfDatabase(snap, database); len(parts) > 0 {
+		return parts
+	}
+	return snap.PartitionIDs()
 }
 
 // partitions returns a list that the caller must not modify.
@@ -47,7 +50,7 @@ func (c *databasePartitions) partitions(snap *catalog.Snapshot, database object.
 		c.catalog, c.byDatabase = snap, make(map[object.OID][]object.PartitionID)
 	}
 	if c.byDatabase[database] == nil {
-		c.byDatabase[database] = slices.Clone(partitionsOfRows(snap, tablesOfDatabase(snap, database)))
+		c.byDatabase[database] = c.list(snap, database)
 	}
 	return c.byDatabase[database]
 }
@@ -78,6 +81,8 @@ func (mgr *Manager) PartitionsOfDatabase(snap, uncommitted *catalog.Snapshot, da
 	if uncommitted == nil {
 		return parts
 	}
-	own := partitionsOfRows(snap, tablesOfDatabase(uncommitted, database))
+	withOwn := *snap // the partitions and slots must be those of snap
+	withOwn.Objects, withOwn.Schemas = uncommitted.Objects, uncommitted.Schemas
+	own := mgr.databases.list(&withOwn, database)
 	return slices.Compact(slices.Sorted(slices.Values(append(own, parts...))))
 }
