@@ -10,11 +10,10 @@ import (
 // tables returns the tables in which the request has key ranges.
 func (r *Request) tables() (list []object.TableID) {
 	for _, s := range r.Spans {
-		if table := s.Start.Table(); !slices.Contains(list, table) {
-			list = append(list, table)
-		}
+		list = append(list, s.Start.Table())
 	}
-	return list
+	slices.Sort(list)
+	return slices.Compact(list)
 }
 
 // grantRanges records the range locks of r. It skips a request that repeats range locks that the transaction
