@@ -80,8 +80,9 @@ install-all:
 long:
 	$(RUN) -tags long
 
-# The planted bugs that the simulation and the checkers of tests/fault must find.
+# The planted bugs that the search for races, the simulation and the checkers of tests/fault must find.
 planted:
+	$(RUN) -tags fault,planted ./internal/replication -- -run 'FindPlantedBugs$$' -plants
 	$(RUN) -tags fault,planted ./tests/simulation
 	$(RUN) -tags fault,planted ./tests/fault -- -run 'FindPlantedBugs$$' -plants
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 
+	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/server/clocksync"
@@ -24,6 +25,8 @@ type Environment struct {
 	ClockSkew func() clocksync.Skew
 	// CrashPoints is called before and after each durable step of a protocol.
 	CrashPoints crashpoint.Hook
+	// Pause is called around each call from Raft into the stores and the transport.
+	Pause replication.PauseHook
 	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). The default measures it.
 	CPULoad func() float64
 	// SharedHeap is true if other nodes run in the same process. The size of the heap then does not limit statements.

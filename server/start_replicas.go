@@ -51,7 +51,7 @@ func (n *Node) openHost(context.Context) error {
 			}
 		},
 		Timing: replication.Timing{Heartbeat: n.cfg.Timing.Heartbeat}, Logger: n.log.With("part", "replication"), CrashPoints: n.cfg.Env.CrashPoints,
-		Limits: replication.Limits{TransferBytesPerSecond: n.cfg.Limits.TransferBytes},
+		Limits: replication.Limits{TransferBytesPerSecond: n.cfg.Limits.TransferBytes}, Pause: n.cfg.Env.Pause,
 	})
 	if err != nil {
 		return datadir.AsDamage(err)

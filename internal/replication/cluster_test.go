@@ -151,12 +151,22 @@ type testCluster struct {
 	peers    []object.NodeID
 	replicas map[object.NodeID]*replica
 	config   func(id object.NodeID, cfg *Config)
+	files    func(*replica) storage.FS // if set, it replaces the file system of a replica's disk
 	logger   *slog.Logger
 }
 
 const testHeartbeat = 200 * time.Millisecond
 
 func newTestCluster(t testing.TB, nodes int, config func(object.NodeID, *Config)) *testCluster {
+	c := prepareTestCluster(t, nodes, config)
+	for _, id := range c.peers {
+		c.start(id)
+	}
+	return c
+}
+
+// prepareTestCluster is like newTestCluster, but starts no node.
+func prepareTestCluster(t testing.TB, nodes int, config func(object.NodeID, *Config)) *testCluster {
 	c := &testCluster{t: t, net: newTestNetwork(), replicas: make(map[object.NodeID]*replica), config: config}
 	var out io.Writer = io.Discard
 	if os.Getenv("REPLICATION_LOG") != "" {
@@ -168,9 +178,6 @@ func newTestCluster(t testing.TB, nodes int, config func(object.NodeID, *Config)
 	}
 	for _, id := range c.peers {
 		c.replicas[id] = &replica{id: id, disk: storagetest.NewDisk()}
-	}
-	for _, id := range c.peers {
-		c.start(id)
 	}
 	t.Cleanup(func() {
 		for _, id := range c.peers {
@@ -208,14 +215,17 @@ func (c *testCluster) start(id object.NodeID) *replica {
 	r.node = c.net.node(id)
 	var err error
 	log := c.logger.With("node", id)
-	if r.state, err = storage.Open("state", storage.Options{FS: r.disk.FS(), MemTableBytes: 1 << 20, Logger: log}); err != nil {
+	files := r.disk.FS()
+	if c.files != nil {
+		files = c.files(r)
+	}
+	if r.state, err = storage.Open("state", storage.Options{FS: files, MemTableBytes: 1 << 20, Logger: log}); err != nil {
 		c.t.Fatal(err)
 	}
-	logDisk := r.disk
 	if r.logDisk != nil {
-		logDisk = r.logDisk
+		files = r.logDisk.FS()
 	}
-	if r.log, err = storage.Open("log", storage.Options{FS: logDisk.FS(), MemTableBytes: 1 << 20, ForLog: true, Logger: log}); err != nil {
+	if r.log, err = storage.Open("log", storage.Options{FS: files, MemTableBytes: 1 << 20, ForLog: true, Logger: log}); err != nil {
 		c.t.Fatal(err)
 	}
 	cfg := Config{

@@ -6,226 +6,303 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/effort"
+	"github.com/ssmr/ssmr/internal/testhooks/interleave"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
-	"github.com/ssmr/ssmr/internal/transport"
 )
 
-var interleavings = flag.Uint64("interleavings", 8, "the number of runs of TestInterleavings")
+var interleavings = flag.Uint64("interleavings", effort.Pick[uint64](8, 200), "the number of runs of TestInterleavings")
 
-// pausePoints are the calls of PauseHook. Each run prefers a few of them, because a race needs long pauses at the right ones.
-var pausePoints = []string{
-	"StoreLogs", "GetLog", "DeleteRange", "DeleteKeys", "Set", "Create", "List", "Open", "Close", "ApplyBatch", "Snapshot", "Restore",
-	"Persist", "AppendEntries", "RequestVote", "RequestPreVote", "InstallSnapshot", "TimeoutNow", "message", "ApplyLog",
-}
+const (
+	roundsPerRun     = 4
+	episodesPerRound = 5
+	longestPause     = 15 * testHeartbeat
+)
 
 // interleaving is a cluster under traffic whose goroutines pause at random, while nodes crash, lose the network and hand over.
 type interleaving struct {
 	*testCluster
-	running [3]atomic.Pointer[Machine] // nil while the node is down
-
-	mu                    sync.Mutex // guards the fields below
-	random                *rand.Rand
-	chance                map[string]float64 // of a pause, by point
-	stopping              object.NodeID      // has lost its power, and gets no more pauses
-	acknowledged, unknown int64
-	results               map[int64]bool
+	random    *rand.Rand // only for the test's goroutine
+	schedule  *interleave.Schedule
+	syncTime  time.Duration // the longest duration of a sync, or 0
+	groups    []*groupHistory
+	processes map[object.NodeID]*atomic.Pointer[process] // the latest of each node
 }
 
 // TestInterleavings searches for races between Raft's goroutines and ours. No assertion may fail, no acknowledged write may be
-// lost, and the Raft group must recover without help.
+// lost, and the Raft groups must recover without help.
 func TestInterleavings(t *testing.T) {
-	first := testrand.Seed(t)
+	seed := testrand.Seed(t)
 	for i := range *interleavings {
-		bubble.Run(t, fmt.Sprint(i), func(t *testing.T) {
-			s := &interleaving{random: rand.New(rand.NewPCG(first, i)), results: make(map[int64]bool)}
-			s.testCluster = newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
-				cfg.Pause = func(point string) { s.pause(id, point) }
-				cfg.Limits.SnapshotEntries, cfg.Limits.TrailingEntries = 8, 1
-				cfg.ReplicaFailed = func(err error) { t.Errorf("node %s has stopped: %v", id, err) }
-			})
-			s.run(t)
-		})
+		bubble.Run(t, fmt.Sprint(i), func(t *testing.T) { runInterleaving(t, seed, i) })
 	}
 }
 
-func (s *interleaving) intN(n int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.random.IntN(n)
-}
-
-func (s *interleaving) pause(node object.NodeID, point string) {
-	s.mu.Lock()
-	var length time.Duration
-	if node != s.stopping && s.chance[point] > 0 && s.random.Float64() < s.chance[point] {
-		length = time.Duration(s.random.Int64N(int64(10 * testHeartbeat)))
+func runInterleaving(t testing.TB, seed, number uint64) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the heap is small, so collections would dominate
+	s := &interleaving{random: rand.New(rand.NewPCG(seed, number)), processes: make(map[object.NodeID]*atomic.Pointer[process])}
+	s.schedule = interleave.New(s.random.Uint64())
+	s.syncTime = oneOf(s.random, 0, time.Millisecond, testHeartbeat/10)
+	for i := range oneOf(s.random, 1, 1, 1, 2) {
+		s.groups = append(s.groups, newGroupHistory(t, object.RaftGroupID(7+i)))
 	}
-	s.mu.Unlock()
-	time.Sleep(length)
-}
-
-// choosePauses selects new points, or none.
-func (s *interleaving) choosePauses(count int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.chance = make(map[string]float64)
-	for range count {
-		point := []string{"before ", "after "}[s.random.IntN(2)] + pausePoints[s.random.IntN(len(pausePoints))]
-		s.chance[point] = []float64{0.02, 0.2, 0.8}[s.random.IntN(3)]
+	s.testCluster = prepareTestCluster(t, 3, func(id object.NodeID, cfg *Config) { s.process(id).configure(cfg) })
+	s.files = func(r *replica) storage.FS { return s.process(r.id).files() }
+	for _, id := range s.peers {
+		s.processes[id] = new(atomic.Pointer[process])
 	}
-}
-
-func (s *interleaving) run(t *testing.T) {
-	for i, id := range s.peers {
-		s.running[i].Store(s.replicas[id].group)
-	}
-	for range 4 {
-		ctx, stop := context.WithCancel(t.Context())
-		var clients sync.WaitGroup
-		for i := range s.running {
-			clients.Go(func() { s.write(ctx, &s.running[i]) })
+	s.startNodes(len(s.peers))
+	for range roundsPerRun {
+		s.disturb()
+		if t.Failed() {
+			return
 		}
-		s.choosePauses(6)
-		for range 12 {
-			s.disturb(ctx)
-			time.Sleep(time.Duration(s.intN(int(4 * testHeartbeat))))
-		}
-		stop()
-		clients.Wait()
-		s.choosePauses(0)
-		s.checkRecovery(t)
+		s.checkRecovery()
 	}
+	s.checkDiscard()
+}
+
+func oneOf[T any](random *rand.Rand, values ...T) T { return values[random.IntN(len(values))] }
+
+func (s *interleaving) process(id object.NodeID) *process { return s.processes[id].Load() }
+
+// running returns the processes that have power.
+func (s *interleaving) running() (all []*process) {
+	for _, id := range s.peers {
+		if p := s.process(id); p != nil && !p.isOff() {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
+// startNodes starts nodes until the wanted number runs.
+func (s *interleaving) startNodes(wanted int) {
+	for _, i := range s.random.Perm(len(s.peers)) {
+		if p := s.process(s.peers[i]); len(s.running()) < wanted && (p == nil || p.isOff()) {
+			s.restart(s.peers[i])
+		}
+	}
+}
+
+// restart starts a node from the disk that its last process has left, which it stops first.
+func (s *interleaving) restart(id object.NodeID) {
+	r, old := s.replicas[id], s.process(id)
+	if old != nil {
+		old.shutDown()
+		r.disk = old.remains()
+	}
+	p := newProcess(s, r, old)
+	s.processes[id].Store(p)
+	p.start()
+}
+
+// round is a period of traffic and failures. Each round has a random subset of the features, because one failure can undo what
+// another has prepared.
+type round struct {
+	*interleaving
+	ctx       context.Context
+	staysDown bool // a node without power is not started again
+	salvages  bool // each failure is followed by checkSalvage
+}
+
+func (s *interleaving) disturb() {
+	ctx, stop := context.WithCancel(s.t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	r := round{interleaving: s, ctx: ctx, staysDown: s.random.IntN(3) == 0, salvages: s.random.IntN(4) == 0}
+	for _, id := range s.peers {
+		for i := range s.groups {
+			random := rand.New(rand.NewPCG(s.random.Uint64(), 0))
+			clients.Go(func() { r.write(random, id, i) })
+		}
+	}
+	steps := []func(*process){r.transfer, r.transfer, r.transfer, r.isolate, r.isolate, r.cutLink, r.switchPower, r.compact}
+	s.random.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
+	steps = steps[:2+s.random.IntN(3)]
+	for range episodesPerRound {
+		r.episode(steps)
+	}
+}
+
+// episode lets a working cluster reach a pause, and then aims a few failures at the node that has paused. Races need several
+// events on one node, so the failures mostly keep their target.
+func (r round) episode(steps []func(*process)) {
+	r.awaitLeader()
+	r.schedule.Choose(oneOf(r.random, 0.04, 0.08, 0.16), longestPause)
+	defer r.schedule.Stop()
+	target := oneOf(r.random, r.peers...)
+	select {
+	case node := <-r.schedule.Paused():
+		target = object.NodeID(node)
+	case <-time.After(2 * testHeartbeat):
+	}
+	if r.random.IntN(2) == 0 { // most steps undo themselves if they are repeated
+		steps = steps[r.random.IntN(len(steps)):][:1]
+	}
+	gap := oneOf(r.random, testHeartbeat, 2*testHeartbeat, 6*testHeartbeat)
+	for range 2 + r.random.IntN(4) {
+		if r.random.IntN(6) == 0 {
+			target = oneOf(r.random, r.peers...)
+		}
+		oneOf(r.random, steps...)(r.process(target))
+		time.Sleep(time.Duration(r.random.Int64N(int64(gap))))
+		if r.salvages {
+			r.process(target).checkSalvage()
+		}
+	}
+}
+
+// awaitLeader mostly undoes the failures, and gives the cluster a little time to recover.
+func (r round) awaitLeader() {
+	if r.random.IntN(4) > 0 {
+		r.heal()
+		r.startNodes(len(r.peers) - int(bitIf(r.staysDown, 1)))
+	}
+	_ = poll.Retry(8*testHeartbeat, func() error {
+		_, err := r.leaderOf(0)
+		return err
+	})
+}
+
+func (s *interleaving) leaderOf(group int) (*process, error) {
+	for _, p := range s.running() {
+		if m := p.machine(group); m != nil && m.IsLeader() {
+			return p, nil
+		}
+	}
+	return nil, errors.New("there is no leader")
 }
 
 // write increments a counter through one node, and checks that commands stay within the term that they name.
-func (s *interleaving) write(ctx context.Context, node *atomic.Pointer[Machine]) {
-	for ; ctx.Err() == nil; time.Sleep(testHeartbeat / 4) {
-		m := node.Load()
+func (r round) write(random *rand.Rand, id object.NodeID, group int) {
+	for ; r.ctx.Err() == nil; time.Sleep(3 * testHeartbeat / 4) {
+		p := r.process(id)
+		m := p.machine(group)
 		if m == nil || !m.IsLeader() {
 			continue
 		}
-		term := m.Role().Term
-		if p, err := m.Enqueue(term, []byte("term -"), 0); err == nil {
-			if got, err := p.Result(ctx); err == nil && got != term {
-				s.t.Errorf("a command of term %d was executed in term %d", term, got)
+		term, padding := m.Role().Term, ""
+		if random.IntN(10) == 0 {
+			padding = strings.Repeat(" ", 6<<10) // the entry spans pages
+		}
+		if proposal, err := m.Enqueue(term, []byte("term -"+padding), 0); err == nil {
+			if got, err := proposal.Result(r.ctx); err == nil && got != term {
+				r.t.Errorf("a command of term %d was executed in term %d", term, got)
 			}
 		}
-		s.record(m.Propose(ctx, []byte("x 1")))
+		_ = p.increment(r.ctx, group)
 	}
 }
 
-func (s *interleaving) record(result any, err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if errors.Is(err, transport.ErrInterrupted) {
-		s.unknown++
-	}
-	if value, ok := result.(int64); ok {
-		if s.results[value] {
-			s.t.Errorf("two increments returned %d", value)
+// transfer moves the leaderships to a node, or away from it.
+func (r round) transfer(target *process) {
+	other := oneOf(r.random, slices.DeleteFunc(slices.Clone(r.peers), func(id object.NodeID) bool { return id == target.id })...)
+	for _, p := range r.running() {
+		to := target.id
+		if p == target {
+			to = other
 		}
-		s.results[value] = true
-		s.acknowledged++
+		for _, m := range p.machines() {
+			go func() { _ = m.TransferLeadership(r.ctx, to) }()
+		}
 	}
 }
 
-// disturb takes one random step.
-func (s *interleaving) disturb(ctx context.Context) {
-	i := s.intN(len(s.peers))
-	id, m := s.peers[i], s.running[i].Load()
-	switch step := s.intN(8); {
-	case step < 3:
-		for j := range s.running {
-			if leader := s.running[j].Load(); leader != nil {
-				go func() { _ = leader.TransferLeadership(ctx, id) }()
-			}
+// isolate cuts a node off, or ends its isolation. A leader has only one command entry in flight, so barriers make its log
+// diverge further.
+func (r round) isolate(p *process) {
+	isolated := !slices.ContainsFunc(r.peers, func(other object.NodeID) bool { return other != p.id && !r.net.isCut(p.id, other) })
+	r.heal()
+	if isolated {
+		return
+	}
+	r.net.split(p.id, true)
+	for _, m := range p.machines() {
+		for range oneOf(r.random, 0, 40) {
+			go m.raft.Barrier(testHeartbeat)
 		}
-	case m == nil:
-		s.running[i].Store(s.start(id).group)
-	case step < 5:
-		for _, other := range s.peers {
-			s.net.split(other, false)
-		}
-		s.net.split(id, step == 3)
-	case step == 5:
-		go func() { _ = m.Compact(ctx) }()
-	default:
-		s.powerOff(i)
 	}
 }
 
-// powerOff stops a node, whose disk keeps a random part of its unsynced pages.
-func (s *interleaving) powerOff(i int) {
-	r := s.replicas[s.peers[i]]
-	s.running[i].Store(nil)
-	r.node.down()
-	s.net.split(r.id, true) // so that nothing leaves the node after this copy of its disk
-	disk := r.disk.CrashSome(uint64(s.intN(1 << 30)))
-	s.setStopping(r.id)
-	s.stop(r.id)
-	s.setStopping("")
-	r.disk = disk
-	s.net.split(r.id, false)
+// cutLink keeps a node from calling one other node.
+func (r round) cutLink(p *process) {
+	r.heal()
+	r.net.cutCalls(p.id, oneOf(r.random, r.peers...))
 }
 
-func (s *interleaving) setStopping(node object.NodeID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.stopping = node
-}
-
-// checkRecovery checks that a majority accepts writes, that the other nodes then catch up, and that each can discard its log.
-func (s *interleaving) checkRecovery(t *testing.T) {
+func (s *interleaving) heal() {
 	for _, id := range s.peers {
 		s.net.split(id, false)
 	}
-	restart := func(wanted int) {
-		for i, id := range s.peers {
-			if s.running[i].Load() == nil && s.countRunning() < wanted {
-				s.running[i].Store(s.start(id).group)
-			}
-		}
-	}
-	restart(2)
-	time.Sleep(50 * testHeartbeat) // the last pauses end
-	poll.Until(t, "a write", func() bool {
-		result, err := s.leader().group.Propose(t.Context(), []byte("x 1"))
-		s.record(result, err)
-		return err == nil
-	})
-	if x := s.get("x"); x < s.acknowledged || x > s.acknowledged+s.unknown {
-		t.Fatalf("the counter is %d after %d acknowledged and %d unknown increments", x, s.acknowledged, s.unknown)
-	}
-	restart(3)
-	s.equal()
+}
 
-	time.Sleep(retentionAfterInstall)
-	i := s.intN(len(s.peers))
-	if s.intN(2) == 0 {
-		s.running[i].Store(nil)
-		s.stop(s.peers[i])
-		restart(3)
-	}
-	m := s.running[i].Load()
-	applied := m.AppliedIndex()
-	if err := m.DiscardLog(t.Context(), applied); err == nil && m.Status().FirstIndex != 0 && m.Status().FirstIndex < applied {
-		t.Errorf("node %s has discarded its log through %d, but still has entry %d", s.peers[i], applied, m.Status().FirstIndex)
+func (r round) switchPower(p *process) {
+	switch {
+	case !r.staysDown && p.isOff():
+		r.restart(p.id)
+	case !r.staysDown || len(r.running()) == len(r.peers):
+		p.losePower()
+		p.shutDown()
 	}
 }
 
-func (s *interleaving) countRunning() (n int) {
-	for i := range s.running {
-		if s.running[i].Load() != nil {
-			n++
+func (r round) compact(p *process) {
+	for _, m := range p.machines() {
+		go func() { _ = m.Compact(r.ctx) }()
+	}
+}
+
+// checkDiscard checks that a replica can discard its log, even right after a restart.
+func (s *interleaving) checkDiscard() {
+	id := oneOf(s.random, s.peers...)
+	if s.random.IntN(4) == 0 {
+		time.Sleep(retentionAfterInstall + testSilence)
+	} else {
+		s.restart(id)
+	}
+	for _, m := range s.process(id).machines() {
+		applied := m.AppliedIndex()
+		err := m.DiscardLog(s.t.Context(), applied)
+		if first := m.Status().FirstIndex; err == nil && first != 0 && first < applied {
+			s.t.Errorf("node %s has discarded its log through %d, but still has entry %d", id, applied, first)
 		}
 	}
-	return n
+}
+
+// checkRecovery checks that a majority accepts writes, and that the other nodes then catch up.
+func (s *interleaving) checkRecovery() {
+	s.heal()
+	s.startNodes(2)
+	for i, h := range s.groups {
+		var leader *process
+		poll.NoError(s.t, "a write", func() (err error) {
+			if leader, err = s.leaderOf(i); err != nil {
+				return err
+			}
+			return leader.increment(s.t.Context(), i)
+		})
+		h.checkCounter(leader.counter(i))
+	}
+	s.startNodes(len(s.peers))
+	for i := range s.groups {
+		poll.Until(s.t, "equal replicas", func() bool {
+			first := s.process(s.peers[0]).counter(i)
+			return !slices.ContainsFunc(s.running(), func(p *process) bool { return p.counter(i) != first })
+		})
+	}
+	s.equal()
 }

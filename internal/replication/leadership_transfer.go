@@ -13,6 +13,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // leadershipTransfers keeps a leader from repeating a transfer to a follower that accepts no entries.
@@ -63,6 +64,9 @@ func (g *RaftGroup) beginLeadershipTransfer(term uint64, to object.NodeID) (Memb
 	defer t.mu.Unlock()
 	if t.running {
 		return "", raft.ErrLeadershipTransferInProgress
+	}
+	if planted.Is(planted.RepeatedTransfer) {
+		t.failed = nil
 	}
 	targets = slices.DeleteFunc(targets, func(m MemberID) bool { return t.failed[m].term == term && g.lease.lastAck(m).match < t.failed[m].index })
 	if len(targets) == 0 {

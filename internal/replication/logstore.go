@@ -58,6 +58,7 @@ type logStore struct {
 	// on three goroutines.
 	writing sleeplock.Mutex
 	votes   voteRecord
+	fence   termFence
 	pause   PauseHook
 
 	// configurations contains the indexes of the configuration entries that the log had when it was opened, in

@@ -69,6 +69,19 @@ func (n *testNetwork) split(id object.NodeID, off bool) {
 	}
 }
 
+// cutCalls makes the calls from one node to another fail, until split reconnects one of them.
+func (n *testNetwork) cutCalls(from, to object.NodeID) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.cut[[2]object.NodeID{from, to}] = from != to
+}
+
+func (n *testNetwork) isCut(from, to object.NodeID) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.cut[[2]object.NodeID{from, to}]
+}
+
 // freeze delays calls to a node and the responses to its own calls, as socket buffers do while a process is
 // suspended. Calling thaw delivers them.
 func (n *testNetwork) freeze(id object.NodeID) (thaw func()) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/ssmr/ssmr/internal/hlc"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/internal/transport"
 )
 
@@ -345,6 +346,9 @@ var errTermEnded = errors.New("the entry was proposed in an earlier term")
 // checkProposalTerm fails if Raft is about to append the in-flight entry in another term than that of its proposals. Raft
 // chooses the term only now, so no earlier check can rule that out. The error makes this replica step down.
 func (g *RaftGroup) checkProposalTerm(logs []*raft.Log) error {
+	if planted.Is(planted.LateProposal) {
+		return nil
+	}
 	f := g.lastProposed.Load()
 	if f != nil && slices.ContainsFunc(logs, func(l *raft.Log) bool { return f.is(l) && l.Term != f.term }) {
 		return errTermEnded

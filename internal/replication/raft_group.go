@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 const (
@@ -448,7 +449,7 @@ func (g *RaftGroup) Compact(ctx context.Context) error {
 	}
 	// Raft has applied nothing since it started from the snapshot that snapshotStore.advance keeps in memory.
 	record := g.snapshots.newest()
-	if record == nil {
+	if record == nil || planted.Is(planted.KeptLog) {
 		return nil
 	}
 	if err := g.host.cfg.State.Sync(ctx); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // ReconcileConfig describes two salvaged stores (see storage.Salvage) that no Host is using.
@@ -111,7 +112,7 @@ func reconcileGroup(cfg ReconcileConfig, group object.RaftGroupID) (result Recon
 	run := &logStore{space: logSpace, first: kept.first, last: kept.last}
 	if outdated, err := run.contradicts(applied, term); err != nil {
 		return result, err
-	} else if outdated {
+	} else if outdated && !planted.Is(planted.SalvagedSuffix) {
 		kept = logRun{}
 	}
 	result.LastIndex = max(base, kept.last)
@@ -186,6 +187,8 @@ func (s *logStore) raiseTerm(term uint64) error {
 	return s.SetUint64(keyCurrentTerm, max(term, last.term, stored))
 }
 
+var errMembersLost = errors.New("the list of the group's members is lost")
+
 // recordState durably records a snapshot at the applied index. If the Raft group's configuration has been lost, it
 // makes sole the only member, or fails if sole is empty.
 func (s *snapshotStore) recordState(applied, term uint64, sole MemberID) error {
@@ -195,7 +198,7 @@ func (s *snapshotStore) recordState(applied, term uint64, sole MemberID) error {
 	}
 	if len(record.Configuration.Servers) == 0 {
 		if sole == "" {
-			return errors.New("the list of the group's members is lost")
+			return errMembersLost
 		}
 		record.Configuration = raft.Configuration{Servers: []raft.Server{voter(sole)}}
 	}

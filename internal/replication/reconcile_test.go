@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
-func openStores(t *testing.T, stateDisk, logDisk *storagetest.Disk) (state, log *storage.Store) {
+func openStores(t testing.TB, stateDisk, logDisk *storagetest.Disk) (state, log *storage.Store) {
 	t.Helper()
 	state, stateErr := storage.Open("state", storage.Options{FS: stateDisk.FS()})
 	log, logErr := storage.Open("log", storage.Options{FS: logDisk.FS(), ForLog: true})

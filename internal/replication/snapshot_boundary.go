@@ -14,7 +14,7 @@ import (
 //   - It looks for a message's previous entry in the log, even if the snapshot covers that entry. It therefore rejects
 //     the first message after a snapshot if the leader sends that message twice. See trimToSnapshot.
 //   - It deletes the whole log when it installs a snapshot, including acknowledged entries that follow the snapshot.
-//     See hasSnapshotEntry.
+//     See hasSnapshotEntry and checkReceived.
 //   - It still remembers the last index of the deleted log, and rejects all entries up to that index. See raftLog.
 //
 // The leader responds to these rejections with the same snapshot, so the follower would never catch up.
@@ -57,6 +57,18 @@ func (t *raftTransport) hasSnapshotEntry(ctx context.Context, req *raft.InstallS
 		return false, nil
 	}
 	return true, t.log.waitDurable(req.LastLogIndex)
+}
+
+// checkReceived fails if this replica has got the last entry of a received snapshot since hasSnapshotEntry. A snapshot can wait
+// for Raft while its connection breaks, and while the leader sends it again and continues with entries. checkReceived runs on
+// Raft's main goroutine, so no entry arrives between it and the installation.
+func (s *snapshotStore) checkReceived(meta raft.SnapshotMeta) error {
+	// The log is read first, because a compaction records its snapshot before it deletes entries.
+	own, found, err := s.log.entryID(meta.Index)
+	if err == nil && (found && own.term == meta.Term || meta.Index <= s.index()) {
+		err = fmt.Errorf("this replica already has entry %d, at which the snapshot ends", meta.Index)
+	}
+	return err
 }
 
 // raftLog is the log as Raft sees it. If a snapshot has replaced a longer, conflicting log, Raft expects the entries

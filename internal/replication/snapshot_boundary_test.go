@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/hashicorp/raft"
@@ -27,14 +28,19 @@ func newScriptedLeader(t *testing.T) *scriptedLeader {
 	return l
 }
 
-// install sends a snapshot of the current term. It names the follower's own state, so no state transfer follows.
-func (l *scriptedLeader) install(index uint64) {
-	l.t.Helper()
-	token := snapshotToken{group: l.to.id, index: l.to.AppliedIndex(), term: l.term, node: l.from.Node()}
-	_, message, _ := groupOf(encodeInstall(l.to.id, &raft.InstallSnapshotRequest{
+// snapshot returns a snapshot of the current term. Its token names the follower's own state, so no state transfer follows.
+func (l *scriptedLeader) snapshot(index uint64) (req *raft.InstallSnapshotRequest, token []byte) {
+	return &raft.InstallSnapshotRequest{
 		SnapshotVersion: raft.SnapshotVersionMax, Term: l.term, LastLogIndex: index, LastLogTerm: l.term, Size: tokenBytes,
 		Configuration: raft.EncodeConfiguration(l.to.raft.GetConfiguration().Configuration()), ConfigurationIndex: 1,
-	}, token.encode()))
+	}, snapshotToken{group: l.to.id, index: l.to.AppliedIndex(), term: l.term, node: l.from.Node()}.encode()
+}
+
+// install sends a snapshot, and fails the test if it is rejected.
+func (l *scriptedLeader) install(index uint64) {
+	l.t.Helper()
+	req, token := l.snapshot(index)
+	_, message, _ := groupOf(encodeInstall(l.to.id, req, token))
 	answer, err := l.to.transport.handleInstall(l.t.Context(), l.from, message)
 	if err != nil {
 		l.t.Fatal(err)
@@ -143,5 +149,21 @@ func TestDelayedEntriesDoNotStartTheLog(t *testing.T) {
 		}
 		l.append(200, 202, 0)
 		l.wantLog(201, 202)
+	})
+}
+
+// A snapshot can wait for Raft while the leader sends it again, and continues with entries.
+func TestDelayedSnapshotKeepsAcknowledgedEntries(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		l := newScriptedLeader(t)
+		l.append(100, 103, 0)
+		for _, index := range []uint64{90, 100, 102} {
+			req, token := l.snapshot(index)
+			req.RPCHeader = rpcHeader(l.from)
+			if _, err := l.to.transport.handle(t.Context(), req, bytes.NewReader(token)); err == nil {
+				t.Errorf("the snapshot at %d was installed", index)
+			}
+			l.wantLog(101, 103)
+		}
 	})
 }

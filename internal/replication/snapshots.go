@@ -190,6 +190,9 @@ func (s *snapshotSink) Close() error {
 	if s.local {
 		return s.store.commitLocal(snapshotRecord{s.meta, s.state})
 	}
+	if err := s.store.checkReceived(s.meta); err != nil {
+		return err
+	}
 	s.store.mu.Lock()
 	defer s.store.mu.Unlock()
 	clear(s.store.pending)

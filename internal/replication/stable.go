@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // The keys under which hashicorp/raft stores its term and its vote.
@@ -23,6 +25,35 @@ func stableKey(key []byte) []byte { return append([]byte{keyStable}, key...) }
 type voteRecord struct {
 	mu   sleeplock.Mutex
 	term []byte // the term of the vote whose candidate Raft is about to store
+}
+
+// termFence keeps Raft from entering a new term while it answers a heartbeat outside its main goroutine. If the replica has
+// just become a candidate, that heartbeat makes Raft store the heartbeat's term again, which must not undo a newer one.
+type termFence struct {
+	mu   sleeplock.Mutex // held during a heartbeat, and while term changes; not held during the write of a new term
+	term atomic.Uint64   // the highest term that Raft has begun to store since it started
+}
+
+// enter is called before Raft stores a term. A heartbeat that stores its own term does not wait for itself.
+func (f *termFence) enter(term uint64) {
+	if term <= f.term.Load() {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.term.Store(max(term, f.term.Load()))
+}
+
+// within calls answer unless Raft has begun to store a later term, and reports whether it did. No later term begins meanwhile.
+func (f *termFence) within(term uint64, answer func()) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.term.Load() > term {
+		return false
+	}
+	f.term.Store(term)
+	answer()
+	return true
 }
 
 // Set stores a value durably, except for the term of a vote. Raft stores the candidate next, and both are written together. A
@@ -49,6 +80,7 @@ func (s *logStore) set(key, value []byte) error {
 	defer b.Close()
 	var err error
 	switch {
+	case planted.Is(planted.TornVote) && !bytes.Equal(key, keyCurrentTerm):
 	case bytes.Equal(key, keyVoteTerm):
 		s.votes.term = bytes.Clone(value)
 		return nil
@@ -102,6 +134,9 @@ func (s *logStore) Get(key []byte) ([]byte, error) {
 
 // SetUint64 stores a number durably.
 func (s *logStore) SetUint64(key []byte, value uint64) error {
+	if bytes.Equal(key, keyCurrentTerm) {
+		s.fence.enter(value)
+	}
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 

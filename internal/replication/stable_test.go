@@ -2,7 +2,13 @@ package replication
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/testhooks/bubble"
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // vote stores a vote as Raft does.
@@ -42,4 +48,37 @@ func TestTermsAndVotesNeverGoBack(t *testing.T) {
 			t.Errorf("%s: got %v, want a violation", what, err)
 		}
 	}
+}
+
+// A heartbeat has found the replica following its leader. It reaches Raft while Raft stores the term of an election.
+func TestLateHeartbeatDoesNotUndoAnElection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var slow atomic.Pointer[object.NodeID]
+		var heartbeats atomic.Int32
+		c := newTestCluster(t, 3, func(id object.NodeID, cfg *Config) {
+			cfg.ReplicaFailed = func(err error) { t.Errorf("node %s has stopped: %v", id, err) }
+			cfg.Pause = func(point string) {
+				switch node := slow.Load(); {
+				case node == nil || *node != id:
+				case point == "before Heartbeat" && heartbeats.Add(1) == 1:
+					time.Sleep(20 * testHeartbeat)
+				case point == "after Set":
+					time.Sleep(20 * testHeartbeat)
+				}
+			}
+		})
+		c.add("x 1")
+		leader, follower := c.leader(), c.follower()
+		slow.Store(&follower.id)
+		poll.Until(t, "a delayed heartbeat", func() bool { return heartbeats.Load() > 0 })
+		c.stop(leader.id)
+		// The third replica keeps its term, and grants pre-votes.
+		c.net.block(func(from, _ object.NodeID, _ uint16) bool { return from != follower.id })
+		time.Sleep(50 * testHeartbeat)
+		slow.Store(nil)
+		c.net.block(nil)
+		if !t.Failed() {
+			c.add("x 1")
+		}
+	})
 }

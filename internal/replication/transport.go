@@ -301,7 +301,7 @@ func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 
 // handle passes a message to Raft and waits for the response.
 func (t *raftTransport) handle(ctx context.Context, command any, data io.Reader) (any, error) {
-	t.log.pause.before("message")
+	t.log.pause.beforeMessage(command)
 	answers := make(chan raft.RPCResponse, 1)
 	rpc := raft.RPC{Command: command, Reader: data, RespChan: answers}
 	select {
@@ -336,7 +336,13 @@ func (t *raftTransport) handleHeartbeat(ctx context.Context, from MemberID, req 
 		return t.handle(ctx, req, nil)
 	}
 	answers := make(chan raft.RPCResponse, 1)
-	(*h)(raft.RPC{Command: req, RespChan: answers})
+	answered := t.log.fence.within(req.Term, func() {
+		t.log.pause.before("Heartbeat")
+		(*h)(raft.RPC{Command: req, RespChan: answers})
+	})
+	if !answered {
+		return t.handle(ctx, req, nil)
+	}
 	return t.awaitResponse(ctx, answers)
 }
 
@@ -457,6 +463,9 @@ func (t *raftTransport) handlePreVote(ctx context.Context, from MemberID, b []by
 	if !t.promises.mayPreVote(from, term) {
 		return encodeVoteAnswer(t.currentTerm(), false), nil
 	}
+	if err := t.clearCandidatesLeader(ctx); err != nil {
+		return nil, err
+	}
 	answer, err := t.handle(ctx, &raft.RequestPreVoteRequest{
 		RPCHeader: t.candidateHeader(from), Term: term, LastLogIndex: lastIndex, LastLogTerm: lastTerm,
 	}, nil)
@@ -468,6 +477,22 @@ func (t *raftTransport) handlePreVote(ctx context.Context, from MemberID, b []by
 		return nil, fmt.Errorf("unexpected RequestPreVote response type %T", answer)
 	}
 	return encodeVoteAnswer(resp.Term, resp.Granted), nil
+}
+
+// clearCandidatesLeader makes a candidate forget its leader. The target of a leadership transfer stays a candidate if it hears from
+// another winner of the election, and Raft then keeps that leader without any timeout. It would reject all pre-votes, even long
+// after the leader has died. A heartbeat without a sender clears the leader. The vote promises do not depend on it.
+func (t *raftTransport) clearCandidatesLeader(ctx context.Context) error {
+	r := t.raft.Load()
+	if r == nil {
+		return nil
+	}
+	term := r.CurrentTerm()
+	if _, leader := r.LeaderWithID(); leader == "" || r.State() != raft.Candidate {
+		return nil
+	}
+	_, err := t.handle(ctx, &raft.AppendEntriesRequest{RPCHeader: rpcHeader(""), Term: term}, nil)
+	return err
 }
 
 func (t *raftTransport) handleInstall(ctx context.Context, from MemberID, b []byte) ([]byte, error) {

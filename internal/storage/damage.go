@@ -14,6 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
+
+	"github.com/ssmr/ssmr/internal/testhooks/planted"
 )
 
 // DamageError reports a damaged or missing file. It matches ErrCorrupt.
@@ -118,7 +120,8 @@ func (in *inspection) checkWALs(names []string, oldestLive uint64) error {
 		// A power failure may preserve any subset of the unsynced pages, which leaves gaps above the sync point. A log store
 		// that has lost its sync points cannot tell such a gap from the loss of an acknowledged entry. A state store need not,
 		// because the Raft log still has the content of the discarded records.
-		end, err := in.checkFile(live[number], uint32(number), in.opts.ForLog && in.recorded == nil, nil)
+		gapIsDamage := in.opts.ForLog && (in.recorded == nil || planted.Is(planted.UnsyncedGap))
+		end, err := in.checkFile(live[number], uint32(number), gapIsDamage, nil)
 		in.intact[live[number]] = end
 		if err != nil {
 			return err

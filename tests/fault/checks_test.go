@@ -209,3 +209,19 @@ func TestTornLogs(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedAssertionsAreViolations(t *testing.T) {
+	for line, want := range map[string]int{
+		`INFO this node leads the oracle`: exitOK,
+		`ERROR stopping replica after an error error="an invariant of the Raft log does not hold: entry 7 of term 2 follows one of term 3"`: exitViolation,
+		`ERROR stopping replica after an error error="could not apply log entry 7: invariant violated"`:                                     exitViolation,
+		`ERROR row lock table violated an invariant`: exitViolation,
+		`ERROR abandoning a two-phase commit`:        exitViolation,
+	} {
+		v := new(verdict)
+		checkLog(v, "n1", line+"\n")
+		if got := v.code(); got != want {
+			t.Errorf("the exit code for the line %q is %d, want %d", line, got, want)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/interleave"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -80,6 +81,8 @@ type clusterConfig struct {
 	clocks     bool
 	// virtual prepares a cluster in virtual time. If it is nil, the nodes are real processes.
 	virtual func(clusterConfig) (*harness.Cluster, network)
+	// schedule pauses the goroutines of nodes in virtual time. It may be nil.
+	schedule *interleave.Schedule
 }
 
 // newTestCluster starts a cluster and waits until it is ready.

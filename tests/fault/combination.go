@@ -18,6 +18,9 @@ const (
 	maxNodes          = 6
 	maxPartitions     = 32
 	replicationFactor = 3
+	// A short pause reorders messages and steps. A long one can outlast an election.
+	shortPause = 100 * time.Millisecond
+	longPause  = 3 * time.Second
 )
 
 // combination is the part of a run's configuration that only the combination test has. Each seed enables a random
@@ -47,6 +50,10 @@ type combination struct {
 	awaitsSpreading atomic.Bool
 	// autoBalance makes the server move busy tenants after that.
 	autoBalance bool
+	// longestPause limits the random pauses of goroutines, and is 0 if there are none. They exist only in virtual time.
+	longestPause time.Duration
+	// tornPages lets a random part of the unsynced pages survive a power failure, in virtual time.
+	tornPages bool
 }
 
 // smallSettings are the lowest limits that a node accepts.
@@ -138,8 +145,14 @@ func (cfg *config) drawTraffic(c *choices) {
 	}
 }
 
-// drawHooks chooses the injected errors and the lowered limits.
+// drawHooks chooses the pauses, the effect of a power failure, the injected errors and the lowered limits.
 func (cfg *config) drawHooks(c *choices) {
+	pauses := c.enabled("pauses", 0.4)
+	cfg.combination.longestPause = when(pauses, shortPause)
+	if c.enabled("long-pauses", when(pauses, 0.5)) {
+		cfg.combination.longestPause = longPause
+	}
+	cfg.combination.tornPages = c.enabled("torn-pages", 0.7)
 	rate := float64(c.number("errors-per-mille", 0, 0, 2, 10, 30)) / 1000
 	for _, name := range inject.Errors() {
 		if c.enabled("error:"+string(name), when(rate > 0, 0.4)) {

@@ -35,6 +35,7 @@ var failures = []failure{
 	{name: "terminate", help: "SIGTERM one node, which must exit cleanly, and restart it", inject: terminate},
 	{name: "pause", help: "SIGSTOP one node, sometimes two, for up to six seconds", inject: pause},
 	{name: "netsplit", help: "cut nodes off from each other, in both directions or in one", inject: netsplit, minNodes: 2},
+	{name: "broken-link", help: "cut single links, in one direction or both, until other nodes relay them", inject: brokenLinks, minNodes: replicationFactor},
 	{name: "slow-net", help: "delay messages between nodes", inject: slowNet, minNodes: 2},
 	{name: "clock", help: "make wall clocks jump by up to a day", inject: jumpClocks},
 	{name: "skew", help: "the nodes' commit timestamps differ by seconds, and one wall clock by years", inject: skewClocks, needsHooks: true},

@@ -1,8 +1,13 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/ssmr/ssmr/internal/testhooks/poll"
 )
 
 // netsplit cuts nodes off from each other for a while.
@@ -42,6 +47,43 @@ func netsplit(s *injector) {
 	s.announce("netsplit: %s", what)
 	s.wait(300*time.Millisecond, 8*time.Second)
 	s.healNetwork(s.rnd.IntN(2) == 0)
+}
+
+// relayLimit bounds how long broken links may stop the writes through a node. They normally resume within ten seconds, and the
+// rest is a margin for pauses, injected errors and a busy machine.
+const relayLimit = time.Minute
+
+// brokenLinks cuts so few links that each pair of nodes keeps a relay. Every node must accept writes before they are restored.
+func brokenLinks(s *injector) {
+	if !s.settle() || len(s.nodes) < replicationFactor {
+		return
+	}
+	for range 1 + s.rnd.IntN(len(s.nodes)-2) {
+		from := s.randomNode()
+		to := s.otherNode(from)
+		s.network.Cut(from.Name, to.Name)
+		if s.rnd.IntN(2) == 0 {
+			s.announce("broken link: %s cannot send to %s", from.Name, to.Name)
+			continue
+		}
+		s.network.Cut(to.Name, from.Name)
+		s.announce("broken link: %s and %s cannot reach each other", from.Name, to.Name)
+	}
+	defer s.healNetwork(s.rnd.IntN(2) == 0)
+	time.Sleep(s.between(6*time.Second, 10*time.Second)) // the nodes notice the silence, and find relays
+	for _, n := range s.nodes {
+		err := poll.Retry(relayLimit, func() error {
+			return s.onAnyNode([]*node{n}, func(ctx context.Context, conn *pgx.Conn) error {
+				_, err := conn.Exec(ctx, probeWrite)
+				return err
+			})
+		})
+		if err != nil {
+			s.verdict.addf(n.Name, "every broken link has a relay, but writes through the node have failed for %s: %v", relayLimit, err)
+			return
+		}
+	}
+	s.announce("all nodes accept writes despite the broken links")
 }
 
 // slowNet delays the messages between some pairs of nodes.

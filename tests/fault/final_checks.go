@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -283,12 +284,15 @@ func (r *testRun) checkReplicas() {
 	r.verdict.add(violation{where: "replicas", what: errSilentReplicas.Error(), text: explain(silent...)})
 }
 
-// checkLog reports the first panic, fatal error, internal error or data race in a node's log.
+// alarms are texts that only a bug puts into a log. The message of every failed assertion has the word "invariant".
+var alarms = []string{"panicked", "DATA RACE", "XX000", "failed with an internal error", "invariant", "abandoning a two-phase commit"}
+
+// checkLog reports the first panic, fatal error, internal error, failed assertion or data race in a node's log.
 func checkLog(v *verdict, name, text string) {
 	lines := strings.SplitAfter(text, "\n")
 	for i, l := range lines {
-		if strings.HasPrefix(l, "panic:") || strings.Contains(l, "panicked") || strings.HasPrefix(l, "fatal error:") || strings.Contains(l, "DATA RACE") ||
-			strings.Contains(l, "XX000") || strings.Contains(l, "failed with an internal error") {
+		alarming := slices.ContainsFunc(alarms, func(alarm string) bool { return strings.Contains(l, alarm) })
+		if alarming || strings.HasPrefix(l, "panic:") || strings.HasPrefix(l, "fatal error:") {
 			v.add(violation{where: name, what: "the log contains: " + strings.TrimSpace(l), text: strings.Join(lines[i:min(i+40, len(lines))], "")})
 			return
 		}

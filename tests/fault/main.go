@@ -155,7 +155,7 @@ func (cfg *config) choose(traffic, chosen string) error {
 // checkFailure returns an error if a failure cannot be injected into the configured cluster.
 func (cfg *config) checkFailure(f failure) error {
 	switch {
-	case (f.losesData || f.name == "stall") && len(cfg.scale) > 0:
+	case (f.losesData || f.name == "stall" || f.name == "broken-link") && len(cfg.scale) > 0:
 		return fmt.Errorf("failure %s cannot be combined with -scale", f.name)
 	case cfg.nodes+cfg.spare < f.minNodes:
 		return fmt.Errorf("failure %s needs %d nodes", f.name, f.minNodes)

@@ -36,8 +36,9 @@ var operations = []failure{
 }
 
 // runSequence performs the steps of a combination in turn, and stops at the first violation.
-func (s *injector) runSequence(sequence []failure) {
+func (s *injector) runSequence(sequence []failure, choosePauses func(enabled bool)) {
 	for _, f := range sequence {
+		choosePauses(!f.losesData) // a paused replica may lack the data that such a failure destroys
 		s.wait(500*time.Millisecond, 2*time.Second)
 		if s.rnd.IntN(3) > 0 { // otherwise the step may hit the recovery from the previous one
 			s.awaitTraffic()

@@ -292,7 +292,19 @@ func (r *testRun) driveCombination(stop context.Context, running *sync.WaitGroup
 		r.verdict.markInconclusive("could not inject errors: %v", err)
 	}
 	defer os.Remove(r.injectionFile())
-	r.injector.runSequence(r.cfg.combination.sequence)
+	defer r.choosePauses(false)
+	r.injector.runSequence(r.cfg.combination.sequence, r.choosePauses)
+}
+
+// choosePauses selects new points at which goroutines pause, or ends all pauses.
+func (r *testRun) choosePauses(enabled bool) {
+	switch s := r.cfg.schedule; {
+	case s == nil:
+	case enabled:
+		s.Choose(pick(r.injector.rnd, 0.03, 0.1, 0.2), r.cfg.combination.longestPause)
+	default:
+		s.Stop()
+	}
 }
 
 const (

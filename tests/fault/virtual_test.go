@@ -5,11 +5,13 @@ package main
 import (
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
+	"github.com/ssmr/ssmr/internal/testhooks/interleave"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
 	"github.com/ssmr/ssmr/tests/lib/harness"
@@ -30,9 +32,15 @@ func runVirtually(t *testing.T, args []string, judge func(*testing.T, *verdict))
 		if cfg.combination != nil && cfg.combination.ledger.plugin { // it would be another process
 			cfg = configure(t, *duration, append(args, "-choose", cfg.combination.choices.String()+",plugin=0")...)
 		}
+		var tornPages *rand.Rand
+		if c := cfg.combination; c != nil {
+			cfg.schedule = when(c.longestPause > 0, interleave.New(cfg.seed))
+			tornPages = when(c.tornPages, c.choices.stream("surviving pages"))
+		}
 		cfg.virtual = func(cfg clusterConfig) (*harness.Cluster, network) {
 			configureHooks(t, cfg.env)
 			c := testcluster.Prepare(artifactReporter{t}, cfg.nodes, cfg.settings...)
+			c.Schedule, c.TornPages = cfg.schedule, tornPages
 			c.Network.SetClientRoundTrip(*clientRoundTrip)
 			return c.Cluster, c.Network
 		}
@@ -81,6 +89,13 @@ func TestCombinations(t *testing.T) {
 			run(seed, "-choose auto-spread=0,auto-balance=0")
 		}
 	}
+}
+
+// TestPausesAndTornPages pauses goroutines while links break and the power fails during large writes.
+func TestPausesAndTornPages(t *testing.T) {
+	holdVirtually(t, "-combination", "-seed", fmt.Sprint(testrand.Seed(t)), "-sequence", "power,broken-link,power",
+		"-choose", "nodes=3,partitions=4,raft-groups=2,round-trip-ms=0,clients=3,auto-percent=0,errors-per-mille=0,pauses,long-pauses,torn-pages,"+
+			"read-committed,serializable,action:large-write,action:row-lock,background:moves,limit:raft-log,others=0")
 }
 
 // TestAppendsInPlace combines bulk loads into a table that has rows and a local index with aborts, crashes, a split and the

@@ -5,6 +5,7 @@ var allowedSkips = map[string]string{
 	"server/ssmr-server TestGOMAXPROCSRisesDuringDiskWrites": "the temporary directory may be in memory",
 	"tests/cluster/operations TestWellBehavedClientProcess":  "it is the child process of other tests",
 	"tests/sql/drivers TestTokioPostgres":                    "make nightly runs it",
+	"internal/replication TestInterleavingsFindPlantedBugs":  "make planted runs it",
 	"tests/fault TestCheckersFindPlantedBugs":                "make planted runs it",
 	"tests/fault TestCombinationsFindPlantedBugs":            "make planted runs it",
 }

@@ -1,6 +1,9 @@
 package storagetest
 
 import (
+	"errors"
+	"math/rand/v2"
+	"os"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -22,17 +25,46 @@ func NewPageCache() *PageCache {
 	return &PageCache{FS: vfs.Default, files: make(map[string]*cachedFile)}
 }
 
-// Unsynced returns the durable length of each file that a power failure would shorten, by its path.
-func (c *PageCache) Unsynced() map[string]int64 {
+// Unsynced returns the part of each file that a power failure endangers, by the file's path.
+func (c *PageCache) Unsynced() map[string]Tail {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	lengths := make(map[string]int64)
+	tails := make(map[string]Tail)
 	for path, f := range c.files {
 		if f.synced < f.written {
-			lengths[path] = f.synced
+			tails[path] = Tail{f.synced, f.written}
 		}
 	}
-	return lengths
+	return tails
+}
+
+// pageSize is the unit in which a disk receives the writes to a file.
+const pageSize = 4096
+
+// Tail is the range of bytes at the end of a file that have been written, but not synced.
+type Tail struct{ From, To int64 }
+
+// Lose removes the tail from a file. If random is not nil, the disk has stored a random half of the tail's pages, in any order.
+// The other pages then read as zeros, or the file ends before them.
+func (t Tail) Lose(path string, random *rand.Rand) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	length := t.From
+	for from := t.From; from < t.To && random != nil && err == nil; {
+		to := min(t.To, (from/pageSize+1)*pageSize)
+		if random.IntN(2) == 0 {
+			length = to
+		} else {
+			_, err = f.WriteAt(make([]byte, to-from), from)
+		}
+		from = to
+	}
+	if random != nil && random.IntN(2) == 0 { // the file's size has reached the disk before its pages
+		length = t.To
+	}
+	return errors.Join(err, f.Truncate(length), f.Close())
 }
 
 func (c *PageCache) wrap(f vfs.File, err error) (vfs.File, error) {

@@ -65,3 +65,19 @@ const (
 	// IgnoredStall lets a node whose disk has stalled stay ready and keep its leaderships.
 	IgnoredStall Bug = "ignored-stall"
 )
+
+// The races that TestInterleavings of package replication must find.
+const (
+	// SalvagedSuffix keeps the entries of a salvaged log although the state has applied those of a later leader.
+	SalvagedSuffix Bug = "salvaged-suffix"
+	// LateProposal appends a command in a later term than that of its proposer's checks.
+	LateProposal Bug = "late-proposal"
+	// KeptLog reports a compaction as done, and keeps the log, if the replica has applied nothing since its start.
+	KeptLog Bug = "kept-log"
+	// RepeatedTransfer repeats a leadership transfer to a follower that accepts no entries, which blocks Raft.
+	RepeatedTransfer Bug = "repeated-transfer"
+	// TornVote stores the term and the candidate of a vote in two writes.
+	TornVote Bug = "torn-vote"
+	// UnsyncedGap treats a gap in the unsynced part of a log store as damage.
+	UnsyncedGap Bug = "unsynced-gap"
+)

@@ -2,11 +2,13 @@ package testcluster
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/testhooks/interleave"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/server"
 	"github.com/ssmr/ssmr/tests/lib/harness"
@@ -16,6 +18,11 @@ import (
 type Cluster struct {
 	*harness.Cluster
 	Network *Network
+	// Schedule, if it is set before the nodes start, pauses their goroutines at the steps of package crashpoint and at the points
+	// of replication.PauseHook.
+	Schedule *interleave.Schedule
+	// TornPages, if it is set before the nodes start, chooses unsynced pages that survive a power failure. Otherwise none does.
+	TornPages *rand.Rand
 
 	t        harness.Reporter
 	launches atomic.Int64 // processes so far

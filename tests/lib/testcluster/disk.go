@@ -4,12 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
+	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/storage"
+	"github.com/ssmr/ssmr/internal/storage/storagetest"
 	"github.com/ssmr/ssmr/server/diskspace"
 )
 
@@ -74,15 +78,15 @@ func newMount(dir string, process int) (mount, error) {
 	return m, errors.Join(os.MkdirAll(dir, 0o700), os.Symlink(dir, m.link))
 }
 
-// detach replaces the data directory with a copy, and leaves the original files to the process. It truncates the copies
-// of the files in lengths, which are named by their paths in the mount. No goroutine of the process may be running.
-func (m mount) detach(lengths map[string]int64) {
+// detach replaces the data directory with a copy, and leaves the original files to the process. The copies lose
+// the given tails, whose files are named by their paths in the mount. No goroutine of the process may be running.
+func (m mount) detach(lost map[string]storagetest.Tail, survivors *rand.Rand) {
 	must(os.Remove(m.link))
 	must(os.Rename(m.dir, m.link))
 	must(os.Mkdir(m.dir, 0o700))
 	must(os.CopyFS(m.dir, os.DirFS(m.link)))
-	for path, length := range lengths {
-		err := os.Truncate(m.resolve(path), length)
+	for _, path := range slices.Sorted(maps.Keys(lost)) {
+		err := lost[path].Lose(m.resolve(path), survivors)
 		if !errors.Is(err, fs.ErrNotExist) { // a repair sets whole stores aside
 			must(err)
 		}

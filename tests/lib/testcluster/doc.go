@@ -9,7 +9,7 @@
 //	})
 //
 // A Cluster is a harness.Cluster on another harness.Platform, so nodes are configured, started, killed and joined as real
-// processes are, and harness.Faults fails their disks. Cluster adds Network, PauseAt and Settle.
+// processes are, and harness.Faults fails their disks. Cluster adds Network, PauseAt, Schedule, TornPages and Settle.
 //
 // # The model
 //

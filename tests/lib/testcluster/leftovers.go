@@ -75,6 +75,9 @@ func (c *Cluster) leftovers() (left []string, available bool) {
 // repair ends the failures that keep running nodes from finishing their work.
 func (c *Cluster) repair() {
 	c.Network.Heal(true)
+	if c.Schedule != nil {
+		c.Schedule.Stop()
+	}
 	for _, n := range c.Nodes {
 		n.SetDisk("")
 	}

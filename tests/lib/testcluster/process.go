@@ -112,7 +112,7 @@ func (p *process) supervise() {
 		p.exitCode = -1
 	}
 	// The files and the log are detached first, so that they show no reaction to the death.
-	atomically(func() { p.mount.detach(p.lostData()) })
+	atomically(func() { p.mount.detach(p.lostData(), p.m.cluster.TornPages) })
 	_ = p.output.Close()
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
@@ -120,8 +120,8 @@ func (p *process) supervise() {
 	close(p.exited)
 }
 
-// lostData returns the lengths to which the death of the process shortens files.
-func (p *process) lostData() map[string]int64 {
+// lostData returns the parts of files that the death of the process endangers.
+func (p *process) lostData() map[string]storagetest.Tail {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	if p.m.disk != "power" {
@@ -142,6 +142,9 @@ func (p *process) serve(ctx context.Context) int {
 		Listen: p.host.Listen, Dial: p.host.Dial, FS: disk{p.files, p}, ClockSkew: p.m.clockSkew, CrashPoints: p.pass,
 		CPULoad: func() float64 { return 0 }, SharedHeap: true, DiskSpace: p.m.diskSpace,
 	}}
+	if p.m.cluster.Schedule != nil {
+		cfg.Env.Pause = p.followSchedule
+	}
 	for {
 		err := server.Run(ctx, cfg, p.terminated, func(n *server.Node) {
 			fmt.Fprint(p, n.Greeting())
@@ -166,6 +169,9 @@ func (p *process) setServer(n *server.Node) {
 
 // pass is the server's crashpoint.Hook.
 func (p *process) pass(point crashpoint.Point) {
+	if p.m.cluster.Schedule != nil {
+		p.followSchedule(point.String())
+	}
 	if !p.passCrashPoint(point) {
 		return
 	}
@@ -180,6 +186,15 @@ func (p *process) pass(point crashpoint.Point) {
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
 	p.waitWhileFrozen()
+}
+
+// followSchedule pauses a goroutine if Cluster.Schedule says so. A dead process gets no pauses, so that it ends soon.
+func (p *process) followSchedule(point string) {
+	select {
+	case <-p.exited:
+	default:
+		p.m.cluster.Schedule.Pass(p.m.name, point)
+	}
 }
 
 // passCrashPoint kills or suspends the process if point is its crash point. It returns false if the process is dead.
