@@ -28,6 +28,8 @@ const (
 	relaySearchPause = 3 * time.Second
 )
 
+var errRouteChanged = errors.New("the route has changed")
+
 // relayState is the part of a peerClient that chooses the route.
 type relayState struct {
 	via       atomic.Pointer[object.NodeID] // nil if the peer is dialed directly
@@ -81,12 +83,14 @@ func (p *peerClient) maintainRelay() {
 	if !p.reaches(p.t.dialDirectly, relayCheckInterval/4) { // the peer may just have started
 		p.t.cfg.Logger.Warn("cannot connect to a peer directly; relaying", "peer", p.node, "via", via)
 		p.relay.via.Store(&via)
+		// Calls would hang on a connection of the old route, and a probe on the new route would not notice.
+		p.closeCalls(errRouteChanged)
 	}
 	for backoff.Sleep(p.t.ctx, relayCheckInterval) && p.isCurrent() && p.relay.via.Load() != nil {
 		if p.reaches(p.t.dialDirectly, dialTimeout) {
 			p.t.cfg.Logger.Info("the direct link to a peer works again", "peer", p.node)
 			p.relay.via.Store(nil)
-			p.closeCalls(errors.New("the route has changed"))
+			p.closeCalls(errRouteChanged)
 			return
 		}
 	}

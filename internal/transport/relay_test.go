@@ -96,3 +96,22 @@ func TestRelayTakesOneHopToMembers(t *testing.T) {
 		}
 	})
 }
+
+// The dial of a stream finds the relay before any probe has timed out on the old connections.
+func TestRelayReplacesHungConnections(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		network, nodes := startMesh(t)
+		a := nodes["a"]
+		if !answersWithin(t, a, time.Second) {
+			t.Fatal("b has not answered on a healthy network")
+		}
+		network.Cut("a", "b")
+		if _, err := a.DialStream(t.Context(), "b", "name"); err == nil {
+			t.Fatal("a stream has crossed the cut")
+		}
+		time.Sleep(time.Second)
+		if !answersWithin(t, a, 10*time.Second) {
+			t.Errorf("b has not answered, although %v are relayed", a.Relayed())
+		}
+	})
+}
