@@ -364,3 +364,23 @@ func storeError(h *Host) error {
 	defer h.mu.RUnlock()
 	return h.err
 }
+
+// Raft's main goroutine is so slow that the stop of a failed replica gives up on it. It then finds the log closed.
+func TestRaftMayOutlastItsLog(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		var victim atomic.Pointer[replica]
+		c := newStableLeaderCluster(t, func(id object.NodeID, cfg *Config) {
+			cfg.Pause = func(point string) {
+				if r := victim.Load(); r != nil && r.id == id && point == "before GetLog" {
+					r.group.fail(errDisk)
+					time.Sleep(2 * failedStopTimeout)
+				}
+			}
+		})
+		c.add("x 1")
+		victim.Store(c.follower())
+		c.add("x 1")
+		<-victim.Load().group.Done()
+		time.Sleep(3 * failedStopTimeout)
+	})
+}

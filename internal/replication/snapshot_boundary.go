@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 
 	"github.com/hashicorp/raft"
 )
@@ -88,10 +89,14 @@ func (s raftLog) StoreLogs(logs []*raft.Log) error {
 	return s.logStore.StoreLogs(logs)
 }
 
-// GetLog reads an entry.
+// GetLog reads an entry. If the replica's stop has timed out and has closed the log, it ends the calling goroutine of Raft, which
+// would panic if it could not read a committed entry.
 func (s raftLog) GetLog(index uint64, l *raft.Log) error {
 	defer s.pause.around("GetLog")()
 	err := s.logStore.GetLog(index, l)
+	if errors.Is(err, ErrStopped) && s.ready.Load() {
+		runtime.Goexit()
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
