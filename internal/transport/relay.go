@@ -143,7 +143,7 @@ func (p *peerClient) dialThrough(member object.NodeID) opener {
 		if err != nil {
 			return nil, fmt.Errorf("relay %s: %v", member, err) // a rejection by the relay is not the peer's
 		}
-		conn := &trackedConn{Conn: stream, t: p.t}
+		conn := &relayedConn{Conn: stream, t: p.t}
 		defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 		var reason string
 		if err = writeShortString(conn, string(p.node)); err == nil {
@@ -158,6 +158,18 @@ func (p *peerClient) dialThrough(member object.NodeID) opener {
 		}
 		return conn, nil
 	}
+}
+
+// relayedConn is the stream to a relay. It carries another registered connection, which the transport may close under its mutex.
+type relayedConn struct {
+	net.Conn
+	t *Transport
+}
+
+// Close closes the stream. It does not wait for the transport's mutex.
+func (c *relayedConn) Close() error {
+	go c.t.untrack(c.Conn)
+	return c.Conn.Close()
 }
 
 // serveRelay connects a member to another one. It never dials an address that the caller has chosen.
