@@ -190,6 +190,11 @@ func (p *process) pass(point crashpoint.Point) {
 
 // followSchedule pauses a goroutine if Cluster.Schedule says so. A dead process gets no pauses, so that it ends soon.
 func (p *process) followSchedule(point string) {
+	// A proposer holds its partition's log admission here. The row lock table waits for that under a sync.Mutex, which would
+	// stop virtual time.
+	if point == "before ApplyLog" {
+		return
+	}
 	select {
 	case <-p.exited:
 	default:
