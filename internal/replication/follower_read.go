@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
@@ -55,11 +56,11 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 	if planted.Is(planted.StaleRead) {
 		return g.readAt(g.AppliedIndex(), fn)
 	}
-	if grant := g.readLease.Load(); grant != nil && isUnexpired(clock.Now(), grant.until) {
+	if grant := g.readLease.Load(); grant != nil && !elapsed.Reached(clock.Now(), grant.until) {
 		err := g.readAt(grant.index, fn)
 		// The clock is read again, because the lease vouches for the leader's state only until it expires, and fn may be
 		// slow.
-		if !errors.Is(err, ErrBehind) && isUnexpired(clock.Now(), grant.until) {
+		if !errors.Is(err, ErrBehind) && !elapsed.Reached(clock.Now(), grant.until) {
 			return err
 		}
 	}

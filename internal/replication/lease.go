@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
+	"github.com/ssmr/ssmr/internal/lib/elapsed"
 )
 
 // leaseFraction is the fraction of a follower's vote promise that the leader relies on. The rest is a margin for
@@ -195,13 +196,7 @@ func (l *leaderLease) update() {
 // isValid reports whether the lease for term is valid now, which guarantees that there is no other leader.
 func (l *leaderLease) isValid(term uint64) bool {
 	s := l.state.Load()
-	return s.term == term && !s.voting && (s.soleVoter || (!s.until.IsZero() && isUnexpired(l.clock.Now(), s.until)))
-}
-
-// isUnexpired reports whether a lease lasts beyond now, by the monotonic clock and by the wall clock. The first stops while the
-// machine is suspended, and the second can be set back.
-func isUnexpired(now, until time.Time) bool {
-	return now.Before(until) && now.UnixNano() < until.UnixNano()
+	return s.term == term && !s.voting && (s.soleVoter || (!s.until.IsZero() && !elapsed.Reached(l.clock.Now(), s.until)))
 }
 
 // remaining returns how long the lease will last without further acknowledgements.
