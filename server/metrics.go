@@ -1,12 +1,14 @@
 package server
 
 import (
+	"context"
 	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/server/console"
 	"github.com/ssmr/ssmr/server/diskspace"
 	"github.com/ssmr/ssmr/server/health"
 	"github.com/ssmr/ssmr/server/limits"
@@ -53,6 +55,17 @@ func (n *Node) readReplicaMetrics(s *metrics.Snapshot) {
 		m.Problems = problems[g.ID()]
 		s.RaftGroups = append(s.RaftGroups, m)
 	}
+}
+
+// sampleForConsole measures the cluster's traffic and the state of this node.
+func (n *Node) sampleForConsole(ctx context.Context) console.Sample {
+	s := n.monitor.SampleTraffic(ctx)
+	s.Own.Relayed = n.peers.Transport.Relayed()
+	if local := n.view.Oracle.Local(); local != nil {
+		catalog := local.CatalogUsage()
+		s.Own.CatalogShare = float64(catalog.Bytes) / float64(catalog.Budget)
+	}
+	return s
 }
 
 // servingMetrics returns the function that reads the metrics of the components that serve clients.

@@ -301,7 +301,7 @@ func (n *Node) serveClients(context.Context) error {
 		return []monitor.Workload{{Node: n.cfg.Node, Errors: totals.ByKind[usage.Failed].Count(), Latency: totals.All()}}
 	})
 	if c := n.http.Console; c != nil {
-		n.life.run("console history", func(ctx context.Context) { c.Record(ctx, n.monitor.SampleTraffic) })
+		n.life.run("console history", func(ctx context.Context) { c.Record(ctx, n.sampleForConsole) })
 		n.life.run("console changes", func(ctx context.Context) { c.RecordChanges(ctx, n.view.Cache.Catalog, n.view.Cache.Changed) })
 		n.life.onClose("console", func() error { c.Close(); return nil }) // before the components that its sessions use
 	}

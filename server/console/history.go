@@ -29,6 +29,15 @@ type Sample struct {
 	Nodes map[object.NodeID]Totals
 	// Groups holds the busiest placement groups, busiest first.
 	Groups []status.PlacementGroup
+	Own    NodeState
+}
+
+// NodeState holds the facts about this node that its health depends on, and that no system view has.
+type NodeState struct {
+	// Relayed lists the peers that it reaches only through another node.
+	Relayed []object.NodeID `json:"relayed,omitempty"`
+	// CatalogShare is the used share of the catalog's budget, or 0 if the node has no replica of the oracle.
+	CatalogShare float64 `json:"catalog_share"`
 }
 
 // Totals counts the statements of one node since it started.
@@ -74,13 +83,14 @@ type history struct {
 	points   []point    // oldest first; a point is immutable
 	latest   map[object.NodeID]Totals
 	latestAt time.Time
+	own      NodeState
 }
 
 func (h *history) add(now time.Time, s Sample) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	before, seconds := h.latest, now.Sub(h.latestAt).Seconds()
-	h.latest, h.latestAt = s.Nodes, now
+	h.latest, h.latestAt, h.own = s.Nodes, now, s.Own
 	if before == nil || seconds <= 0 {
 		return
 	}
@@ -136,6 +146,12 @@ func (h *history) traffic() []point {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append([]point{}, h.points...)
+}
+
+func (h *history) nodeState() NodeState {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.own
 }
 
 // heatMap is the load of the busiest placement groups over time.

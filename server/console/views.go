@@ -63,6 +63,7 @@ func (c *Console) cluster(s *sqlSession) (response, error) {
 		"cluster":     s.query(`SELECT replication_factor, partitions, current_partitions, allocator FROM ssmr.cluster`),
 		"archive":     s.query(`SELECT failures, error FROM ssmr.archive`),
 		"traffic":     c.history.traffic(),
+		"own":         c.history.nodeState(),
 		"changes":     c.changes.latest(),
 	}, nil
 }

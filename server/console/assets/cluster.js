@@ -6,7 +6,7 @@ import * as format from './format.js';
 import {arrangeNodes, assessGroups, describeOperation, showTopology} from './topology.js';
 
 /** Returns the cluster's health as [tone, headline, explanation]. */
-function health(nodes, groups, archive) {
+function health(nodes, groups, archive, own) {
   const down = nodes.filter(n => !n.alive).map(n => n.node);
   const unreachable = `${down.length === 1 ? 'Node' : 'Nodes'} ${format.list(down)} ${down.length === 1 ? 'is' : 'are'} unreachable`;
   const names = list => `${list.length === 1 ? 'Raft group' : 'Raft groups'} ${format.list(list.map(g => g.raft_group))}`;
@@ -39,6 +39,12 @@ function health(nodes, groups, archive) {
   }
   if (archive?.failures > 0) {
     return ['warn', 'Changes are not being archived', `All data can be read and written, but recent changes cannot be restored. The last error was: ${archive.error}`];
+  }
+  if (own.relayed) {
+    return ['warn', `The direct link to ${format.list(own.relayed)} is broken`, 'All data can be read and written, because another node relays the traffic. Check the network and its firewall rules.'];
+  }
+  if (own.catalog_share >= 0.9) {
+    return ['warn', 'The catalog is almost full', `It uses ${Math.round(100 * own.catalog_share)} % of limits.catalog. Beyond that limit, no table can be created. Raise it, or drop unused objects.`];
   }
   if (nodes.length === 1) return ['good', 'The node is healthy', 'It holds the only copy of the data. A cluster of three nodes survives the loss of one.'];
   return ['good', `All ${nodes.length} nodes are healthy`,
@@ -138,7 +144,7 @@ export function clusterView() {
 
     const error = data.nodes.error ?? data.raft_groups.error ?? data.cluster.error ?? data.partitions.error;
     const groups = assessGroups(nodes, data.raft_groups.rows);
-    const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups, data.archive.rows[0]);
+    const [tone, headline, explanation] = error ? ['bad', 'The state of the cluster is unknown', error.message] : health(nodes, groups, data.archive.rows[0], data.own);
     if (error) map.show(failure(error));
     else showTopology(map, nodes, groups, data);
     const running = error ? [] : workInProgress(nodes, groups, data);

@@ -315,3 +315,25 @@ func TestSpreadingAndFailingArchive(t *testing.T) {
 	b.see("#spreads", `a, b Too large\. 2 min ago`)
 	b.screenshot("spreading")
 }
+
+// TestFullCatalogAndRelay fills a real catalog. The relay is added to a response.
+func TestFullCatalogAndRelay(t *testing.T) {
+	node := harness.Start(t, 1, "--limits-catalog", "1MiB").Nodes[0]
+	conn, b := harness.Connect(t, node), openBrowser(t, "http://"+node.HTTP+"/")
+	b.see("#health", "healthy")
+	var err error
+	for i := 0; err == nil && i < 1000; i++ {
+		_, err = conn.Exec(t.Context(), fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY)", i))
+	}
+	if harness.SQLState(err) != "54000" {
+		t.Fatalf("filling the catalog: %v", err)
+	}
+	b.see("#health.warn", "The catalog is almost full.*(9.|10.) % of limits.catalog")
+	b.evaluate(`(async () => {
+		const cluster = await (await import('./api.js')).call('cluster'), view = (await import('./cluster.js')).clusterView();
+		cluster.own.relayed = ['n2'];
+		view.update(cluster);
+		document.getElementById('view').replaceChildren(view.elements[0]);
+	})()`)
+	b.see("#health.warn", "The direct link to n2 is broken")
+}
