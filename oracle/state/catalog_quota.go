@@ -102,10 +102,11 @@ const entryCopies = 2
 
 // rolesCost estimates the memory of roles. It counts against the budget, but against no quota.
 func rolesCost(roles ...catalog.Role) (bytes int) {
-	const role, membership, defaults, grant = 200, 8, 50, 16
+	const role, secret, membership, defaults, grant = 100, 150, 8, 50, 16
 	for i := range roles {
 		r := &roles[i]
-		bytes += role + len(r.Secret) + len(r.Comment) + membership*len(r.MemberOf)
+		bytes += role + len(r.Comment) + membership*len(r.MemberOf)
+		bytes += max(len(r.Secret), secret) // so that a full catalog still lets a role get a password
 		for _, d := range r.DefaultPrivileges {
 			bytes += defaults + grant*len(d.ACL)
 		}
@@ -183,10 +184,15 @@ func (g *usageDelta) forRole(role object.RoleID) *catalogUsage {
 	return g.of[role]
 }
 
-// addEntry accounts for a new or replaced catalog entry.
+// addEntry accounts for a new or replaced catalog entry. It ignores the cost of storing the defaults that a change replaces, so
+// that a full catalog still lets them be revoked.
 func (g *usageDelta) addEntry(e *catalog.Entry) {
-	if old := g.state.Entries.Get(e.OID); old != nil {
-		g.forRole(old.Owner)[usageBytes] -= objectCost(old, g.sizes[e.OID])
+	if g.state.Entries.Get(e.OID) != nil || e.OID < catalog.FirstOID {
+		old := *g.SharedEntry(e.OID, e.Class)
+		if e.ACL != nil {
+			old.ACL = old.Privileges()
+		}
+		g.forRole(old.Owner)[usageBytes] -= objectCost(&old, g.sizes[e.OID])
 	}
 	g.forRole(e.Owner)[usageBytes] += objectCost(e, g.sizes[e.OID])
 	g.entries[e.OID] = e
@@ -204,9 +210,20 @@ func (g *usageDelta) addDescriptor(id object.OID, description any) {
 // addTable is addDescriptor for a table. It ignores a change that adds only flags and digits, so that a full catalog still
 // lets a table be truncated or lose a column.
 func (g *usageDelta) addTable(id object.OID, t *catalog.Table) {
-	if old := g.TableByOID(id); old == nil || t.Size() > old.Size() || len(t.Columns) > len(old.Columns) {
+	if old := g.TableByOID(id); old == nil || liveSize(t) > liveSize(old) || len(t.Columns) > len(old.Columns) {
 		g.addDescriptor(id, t)
 	}
+}
+
+// liveSize is Table.Size without the generated names of dropped columns.
+func liveSize(t *catalog.Table) int {
+	size := t.Size()
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Dropped {
+			size -= len(c.Name)
+		}
+	}
+	return size
 }
 
 // addObjects accounts for n new objects, whose descriptors have the given total size.

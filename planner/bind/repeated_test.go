@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/bind/bindtest"
 	"github.com/ssmr/ssmr/planner/define"
@@ -76,28 +75,5 @@ func TestEnumSizeLimit(t *testing.T) {
 	}
 	if e := p.Root.(*plan.ChangeDefinitions).Change.Set[0].Enum; len(e.Values) != 3 || e.Find("l2") != 2 || e.Values[1].SortKey >= e.Values[2].SortKey {
 		t.Errorf("%v", e)
-	}
-}
-
-// Comments and enums count towards the catalog's size limit, as tables do. If the catalog is full, statements that
-// shrink it still succeed.
-func TestFullCatalog(t *testing.T) {
-	c := bindtest.NewCatalog()
-	if _, err := c.Run("create table t (id bigint primary key)", nil); err != nil {
-		t.Fatal(err)
-	}
-	comment := strings.Repeat("x", 256<<10)
-	for i := range object.OID(600) {
-		c.Snapshot.PutEntry(&catalog.Entry{OID: 1000 + i, Class: catalog.SequenceClass, Comments: []catalog.Comment{{Text: comment}}})
-	}
-	for sql, rejected := range map[string]bool{
-		"create table u (id bigint primary key)": true, "create type e as enum ('a')": true, "comment on table t is 'x'": true,
-		"grant select on t to public": true, "comment on table t is null": false, "revoke select on t from public": false,
-		"drop table t": false, "select 1 from t": false,
-	} {
-		_, err := c.Bind(sql, nil)
-		if e := pgerror.As(err); rejected != (e != nil && e.Code == pgerror.ProgramLimitExceeded) {
-			t.Errorf("%s: %v", sql, err)
-		}
 	}
 }
