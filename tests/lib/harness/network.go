@@ -3,7 +3,6 @@ package harness
 import (
 	"bytes"
 	"context"
-	"io"
 	"net"
 	"strings"
 	"sync"
@@ -96,11 +95,14 @@ func (n *Network) serve(l net.Listener, to, address string) {
 // forward proxies one connection.
 func (n *Network) forward(conn net.Conn, to, address string) {
 	defer conn.Close()
-	greeting, from, err := readGreeting(conn)
-	if err != nil || n.links[from] == nil {
+	g, err := readGreeting(conn)
+	if err != nil || n.links[g.dialer] == nil {
 		return
 	}
-	out, back := n.links[from][to], n.links[to][from]
+	if g.asksForRelay {
+		conn = &relayRequest{Conn: conn, relay: to}
+	}
+	out, back := n.links[g.dialer][to], n.links[to][g.dialer]
 	if !out.wait(n.ctx) {
 		return
 	}
@@ -116,41 +118,13 @@ func (n *Network) forward(conn net.Conn, to, address string) {
 		}
 		defer context.AfterFunc(n.ctx, func() { _ = c.Close() })()
 	}
-	if _, err := peer.Write(greeting); err != nil {
+	if _, err := peer.Write(g.raw); err != nil {
 		return
 	}
 	var both sync.WaitGroup
 	both.Go(func() { n.relay(peer, conn, out) })
 	both.Go(func() { n.relay(conn, peer, back) })
 	both.Wait()
-}
-
-// readGreeting reads the handshake of the dialing node and returns it with that node's name. The format is defined
-// in internal/transport: magic, version, and four short strings.
-func readGreeting(r io.Reader) (greeting []byte, from string, err error) {
-	read := func(n int) ([]byte, error) {
-		at := len(greeting)
-		greeting = append(greeting, make([]byte, n)...)
-		_, err := io.ReadFull(r, greeting[at:])
-		return greeting[at:], err
-	}
-	if _, err := read(len("SSMR") + 1); err != nil {
-		return nil, "", err
-	}
-	for i := range 4 {
-		length, err := read(1)
-		if err != nil {
-			return nil, "", err
-		}
-		text, err := read(int(length[0]))
-		if err != nil {
-			return nil, "", err
-		}
-		if i == 1 {
-			from = string(text)
-		}
-	}
-	return greeting, from, nil
 }
 
 // chunk is the data from one read, with the time at which to deliver it.
