@@ -104,3 +104,26 @@ func TestStaleCatalogRejectsNothing(t *testing.T) {
 		})
 	}
 }
+
+// TestStaleCatalogViolatesNoValidatedDomain writes on a node that has missed a new constraint of a domain and its validation.
+func TestStaleCatalogViolatesNoValidatedDomain(t *testing.T) {
+	const add = "ALTER DOMAIN d ADD CONSTRAINT c CHECK (VALUE > 0)"
+	for _, changes := range [][]string{{add}, {add + " NOT VALID", "ALTER DOMAIN d VALIDATE CONSTRAINT c"}} {
+		for _, write := range []string{"INSERT INTO t VALUES (2, 0)", "UPDATE t SET v = v - 1", "BEGIN; INSERT INTO t VALUES (2, 0); COMMIT"} {
+			bubble.Run(t, write, func(t *testing.T) {
+				j := newJobs(t, "READ COMMITTED")
+				changer := j.connect()
+				changer.do(t, "CREATE DOMAIN d AS int; CREATE TABLE t (id int PRIMARY KEY, v d); INSERT INTO t VALUES (1, 1)")
+				stale := j.world.UnfencedCatalog()
+				for _, change := range changes {
+					changer.do(t, change)
+				}
+				j.world.SetNodeCatalog(stale)
+				err := j.connect().query(t.Context(), write)
+				if got := changer.value(t, "SELECT count(*) FROM t WHERE v <= 0"); err == nil || got != "0" {
+					t.Errorf("after %q, the write returns %v and leaves %s violations, want an error and none", changes, err, got)
+				}
+			})
+		}
+	}
+}

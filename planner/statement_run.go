@@ -165,7 +165,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		return r.copyDatabase(ctx, p, c)
 	}
 	_, isDo := r.st.Tree.(*ast.Do)
-	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || calls.MayRunInDDL(p))
+	r.chooseTransaction(isDo || p.AltersDatabases || p.Routines.Any() || calls.MayRunInDDL(s.catalog.Current(), p))
 	if u, ok := p.Root.(*plan.Utility); ok {
 		return r.utility(ctx, u)
 	}

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
 // Domain is the definition of a domain type. Values of a domain are computed and stored as values of its base type.
@@ -21,6 +23,8 @@ type Domain struct {
 	// Checks are evaluated over a row with the single column VALUE. A check without a name is the NOT NULL
 	// constraint.
 	Checks []CheckConstraint `json:"checks,omitempty"`
+	// Validations counts the changes that have tested the stored values against a constraint. It needs format.DomainReferences.
+	Validations uint64 `json:"validations,omitempty"`
 }
 
 // NotNull reports whether the domain has a NOT NULL constraint.
@@ -53,9 +57,40 @@ func ChainOf(id object.OID, definitions persistent.Map[object.OID, *Definition])
 	return chain
 }
 
-// Has reports whether the chain contains the given domain.
-func (c DomainChain) Has(id object.OID) bool {
-	return slices.ContainsFunc(c, func(d *Definition) bool { return d.OID == id })
+// DomainFamily returns the OIDs of a domain and of all domains that are based on it.
+func (o *Objects) DomainFamily(id object.OID) []object.OID {
+	family := []object.OID{id}
+	for i := 0; i < len(family); i++ {
+		for _, d := range o.DefinitionsUsing(family[i]) {
+			if d.Domain != nil && d.Domain.Parent == family[i] {
+				family = append(family, d.OID)
+			}
+		}
+	}
+	return family
+}
+
+// TablesChangingWith returns the tables that may need a new descriptor if the domain old is replaced by next, sorted by OID.
+// A validation concerns all tables that use the domain's family. Any other change concerns only those that copy its constraints.
+func (o *Objects) TablesChangingWith(old, next *Definition) (tables []*Table) {
+	kind := copiesChecks
+	if next.Domain.Validations != old.Domain.Validations {
+		kind = uses
+	}
+	for _, id := range o.DomainFamily(old.OID) {
+		tables = append(tables, o.tablesWith(term{kind: kind, oid: id})...)
+	}
+	slices.SortFunc(tables, compareTables)
+	return slices.Compact(tables)
+}
+
+// epoch returns a positive number that grows with each validation of a domain in the chain.
+func (c DomainChain) epoch() uint64 {
+	n := uint64(1)
+	for _, d := range c {
+		n += d.Domain.Validations
+	}
+	return n
 }
 
 // Checks returns the constraints of all domains in the chain, in evaluation order.
@@ -72,12 +107,17 @@ func (c DomainChain) Checks() (all []CheckConstraint) {
 	return all
 }
 
-// ColumnDomain is the domain that a column was declared with. It holds a copy of the domain's constraints because
-// partitions have no access to definitions. A change to a domain's constraints must therefore also update the
-// tables that use the domain.
+// ColumnDomain is the domain that a column was declared with. It has two forms.
+//
+// A reference has an Epoch and no Checks. Nodes look up the constraints with Snapshot.ResolveDomain, and send them to partitions
+// with each update. A copy has the Checks, which partitions enforce. Descriptors from before format.DomainReferences hold copies,
+// and must change with their domains.
 type ColumnDomain struct {
 	OID    object.OID        `json:"oid"`
 	Checks []CheckConstraint `json:"checks,omitempty"`
+	// Epoch identifies the last validation that has covered the column. It lets the oracle detect a column that was added
+	// concurrently with a validation.
+	Epoch uint64 `json:"epoch,omitempty"`
 	// Array means that the column's type is an array of the domain. The constraints then apply to the elements.
 	Array bool `json:"array,omitempty"`
 	// Copied means that a query has defined the column, and that the domain rejects NULL. The column may hold the NULLs of an outer
@@ -92,6 +132,57 @@ func (d *ColumnDomain) Type() datum.Type {
 		t, _ = t.Array()
 	}
 	return t
+}
+
+// IsReference reports whether the constraints of d must be looked up. d may be nil.
+func (d *ColumnDomain) IsReference() bool { return d != nil && d.Epoch != 0 }
+
+// IsCurrent reports whether a descriptor can hold d while its domain has the given chain.
+func (d *ColumnDomain) IsCurrent(chain DomainChain) bool {
+	if d.IsReference() {
+		return d.Epoch == chain.epoch()
+	}
+	return SameChecks(d.Checks, chain.Checks())
+}
+
+// StoredDomain returns the form of d that belongs in a new column. d may be nil.
+func (s *Snapshot) StoredDomain(d *ColumnDomain) *ColumnDomain {
+	if d == nil {
+		return nil
+	}
+	stored, chain := &ColumnDomain{OID: d.OID, Array: d.Array, Copied: d.Copied}, ChainOf(d.OID, s.Definitions)
+	if s.Cluster.Has(format.DomainReferences) {
+		stored.Epoch = chain.epoch()
+	} else {
+		stored.Checks = chain.Checks()
+	}
+	return stored
+}
+
+// ResolveDomain returns d with its constraints. d may be nil.
+func (s *Snapshot) ResolveDomain(d *ColumnDomain) *ColumnDomain {
+	if !d.IsReference() {
+		return d
+	}
+	return &ColumnDomain{OID: d.OID, Checks: ChainOf(d.OID, s.Definitions).Checks(), Array: d.Array, Copied: d.Copied}
+}
+
+// ResolveDomains applies ResolveDomain to the columns of t, and leaves t unchanged. The result must not be sent to a partition,
+// which would keep enforcing the present constraints.
+func (s *Snapshot) ResolveDomains(t *Table) *Table {
+	resolved := t
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if c.Dropped || !c.Domain.IsReference() {
+			continue
+		}
+		if resolved == t {
+			resolved = new(*t)
+			resolved.Columns = slices.Clone(t.Columns)
+		}
+		resolved.Columns[i].Domain = s.ResolveDomain(c.Domain)
+	}
+	return resolved
 }
 
 // CheckedOnce reports whether a domain's constraint must not be repeated for a value that has the domain. It would run the
@@ -111,8 +202,7 @@ func (s *Snapshot) ColumnOf(table object.OID, position int) *Column {
 	return nil
 }
 
-// DefaultOf returns the default of a column, or else the default of its domain. A nil result means NULL. A change
-// to a domain's default also changes the version of the tables that use it.
+// DefaultOf returns the default of a column, or else the default of its domain. A nil result means NULL.
 func (s *Snapshot) DefaultOf(c *Column) *DefaultExpr {
 	if c.Default != nil || c.Domain == nil || c.Domain.Array {
 		return c.Default
@@ -129,9 +219,9 @@ func SameChecks(a, b []CheckConstraint) bool {
 }
 
 // WithChecks wraps x so that it fails for values that violate the domain's constraints. It returns x itself if
-// there are no constraints.
+// there are no constraints. It fails if d is a reference.
 func (d *ColumnDomain) WithChecks(x expr.Expr) (expr.Expr, error) {
-	if len(d.Checks) == 0 {
+	if len(d.Checks) == 0 && !d.IsReference() {
 		return x, nil
 	}
 	return d.Cast(x)
@@ -139,6 +229,9 @@ func (d *ColumnDomain) WithChecks(x expr.Expr) (expr.Expr, error) {
 
 // Cast is like WithChecks, but converts x to the domain type even if the domain has no constraints.
 func (d *ColumnDomain) Cast(x expr.Expr) (expr.Expr, error) {
+	if d.IsReference() {
+		return nil, pgerror.New(pgerror.InternalError, "the constraints of domain %s were not resolved", d.Type())
+	}
 	checks := d.Checks
 	list := make([]expr.DomainCheck, len(checks))
 	for i, c := range checks {
@@ -154,7 +247,7 @@ func (d *ColumnDomain) Cast(x expr.Expr) (expr.Expr, error) {
 	return expr.NewDomain(x, d.Type().OID, list)
 }
 
-// CheckDomain returns an error if v violates a constraint of the column's domain.
+// CheckDomain returns an error if v violates a constraint of the column's domain, which must not be a reference.
 func (c *Column) CheckDomain(env *expr.Env, v datum.Datum) error {
 	if c.Domain == nil {
 		return nil

@@ -18,6 +18,8 @@ type Reference struct {
 	Type datum.Type
 	// Implied means that a subexpression has Type, but the definition may not name it.
 	Implied bool
+	// Cast means that a subexpression is a cast to the domain Type. It holds a copy of the domain's constraints.
+	Cast bool
 }
 
 // Object returns the OID of the table or definition that r refers to. It is 0 for the type of an extension.
@@ -53,7 +55,7 @@ func (l *referenceList) addExpr(encoded []byte) {
 	expr.Walk(root, func(x expr.Expr) bool {
 		switch x := x.(type) {
 		case *expr.Domain:
-			l.add(Reference{Type: datum.Type{OID: x.OID}, Implied: true})
+			l.add(Reference{Type: datum.Type{OID: x.OID}, Implied: true, Cast: true})
 			return true
 		case *expr.RoutineCall:
 			l.add(Reference{OID: object.OID(x.OID)})

@@ -9,13 +9,25 @@ import (
 
 // RowsNeedNode reports whether a node must compute every new row of the table, because partitions skip one of its constraints
 // or generated columns. They cannot call user-defined functions, and do not know which values have their domain already.
-func (t *Table) RowsNeedNode() bool {
-	return t.RowRoutines() != nil || slices.ContainsFunc(t.Columns, func(c Column) bool { return !c.Dropped && c.Domain.CheckedOnce() })
+func (s *Snapshot) RowsNeedNode(t *Table) bool {
+	checkedOnce := func(c Column) bool { return !c.Dropped && s.ResolveDomain(c.Domain).CheckedOnce() }
+	return s.RowRoutines(t) != nil || slices.ContainsFunc(t.Columns, checkedOnce)
 }
 
 // RowRoutines returns the calls of user-defined functions in the table's check constraints, domain constraints and
 // generated columns.
-func (t *Table) RowRoutines() []*expr.RoutineCall {
+func (s *Snapshot) RowRoutines(t *Table) []*expr.RoutineCall {
+	calls := t.ownRowRoutines()
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Domain.IsReference() && !c.Dropped {
+			calls = append(calls, CheckRoutines(s.ResolveDomain(c.Domain).Checks)...)
+		}
+	}
+	return calls
+}
+
+// ownRowRoutines returns those RowRoutines that are stored in the descriptor.
+func (t *Table) ownRowRoutines() []*expr.RoutineCall {
 	calls := CheckRoutines(t.Checks)
 	for i := range t.Columns {
 		c := &t.Columns[i]

@@ -162,7 +162,7 @@ func (t *Table) Dependencies() (list []object.OID) {
 	for i := range t.Triggers {
 		list = append(list, t.Triggers[i].Dependencies...)
 	}
-	for _, call := range append(t.RowRoutines(), t.IndexRoutines()...) {
+	for _, call := range append(t.ownRowRoutines(), t.IndexRoutines()...) {
 		list = append(list, object.OID(call.OID))
 	}
 	if t.View != nil {

@@ -29,6 +29,7 @@ const (
 	isSubtableOf                      // oid is Subtable.Parent
 	hasGroupName                      // oid and name are the schema and the PlacementGroup.Name
 	isExtension                       // name is that of an extension
+	copiesChecks                      // oid is a domain whose constraints the descriptor has copied
 )
 
 func compareTerms(a, b term) int {
@@ -90,6 +91,11 @@ func (t *Table) terms() []term {
 	}
 	l.addOIDs(t.Dependencies()...)
 	l.addColumns(t.Columns)
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Domain != nil && !c.Domain.IsReference() && !c.Dropped {
+			l = append(l, term{kind: copiesChecks, oid: c.Domain.OID})
+		}
+	}
 	l.addView(t.View)
 	for i := range t.Checks {
 		named(hasConstraint, t.Checks[i].Name)
@@ -211,6 +217,9 @@ func (l *termList) addExpr(encoded []byte) { l.addReferences(ReferencesOf(encode
 func (l *termList) addReferences(list []Reference) {
 	for _, r := range list {
 		l.addOIDs(r.Object())
+		if r.Cast {
+			*l = append(*l, term{kind: copiesChecks, oid: r.Object()})
+		}
 		if !r.Implied { // pg_depend looks for the dependents of a row type by its own OID
 			l.addOIDs(object.OID(r.Type.OID))
 		}

@@ -28,11 +28,11 @@ type DecodedCheck struct {
 	Cond expr.Expr // refers to the table's columns
 }
 
-// NewRowConstraints decodes the constraints of a table.
+// NewRowConstraints decodes the constraints of a table, whose domains must be resolved. See catalog.Snapshot.ResolveDomains.
 func NewRowConstraints(t *catalog.Table) (RowConstraints, error) { return decodeConstraints(t, false) }
 
 // NewPartitionConstraints is like NewRowConstraints, but omits the constraints that only nodes check. See
-// catalog.Table.RowsNeedNode.
+// catalog.Snapshot.RowsNeedNode. It also omits those that an update brings with it. See DomainChecks.
 func NewPartitionConstraints(t *catalog.Table) (RowConstraints, error) {
 	c, err := decodeConstraints(t, true)
 	c.Omit(expr.HasRoutine)
@@ -46,7 +46,10 @@ func decodeConstraints(t *catalog.Table, forPartition bool) (RowConstraints, err
 		if col.NotNull && !col.Dropped {
 			c.notNull = append(c.notNull, i)
 		}
-		if col.Domain == nil || len(col.Domain.Checks) == 0 || col.Dropped || forPartition && col.Domain.CheckedOnce() {
+		if col.Domain == nil || col.Dropped || forPartition && (col.Domain.IsReference() || col.Domain.CheckedOnce()) {
+			continue
+		}
+		if len(col.Domain.Checks) == 0 && !col.Domain.IsReference() {
 			continue
 		}
 		value, err := col.Domain.WithChecks(expr.NewColumn(i, col.Type, col.Name))

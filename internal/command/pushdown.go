@@ -21,7 +21,7 @@ type PushdownExpr struct {
 	Set []Assignment
 	// ConflictFilter is the WHERE clause of ON CONFLICT DO UPDATE. Its input is the same pair of rows as for Set.
 	ConflictFilter expr.Expr
-	// Checks holds the conditions that row-level security and views impose. A check with Existing set applies to
+	// Checks holds the conditions that row-level security, views and domains impose. A check with Existing set applies to
 	// the row that ON CONFLICT DO UPDATE would change. The others apply to the updated row. Rows of an INSERT are
 	// checked before they are sent.
 	Checks []RowCheck

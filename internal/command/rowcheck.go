@@ -1,13 +1,16 @@
 package command
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// RowCheck is a condition from row-level security or from a view's WITH CHECK OPTION. The statement fails if a row
-// does not satisfy it.
+// RowCheck is a condition from row-level security, from a view's WITH CHECK OPTION or from DomainChecks. The statement
+// fails if a row does not satisfy it.
 type RowCheck struct {
 	// View is the name of the view that the condition comes from. It is empty for a row-level security condition.
 	View string
@@ -17,6 +20,33 @@ type RowCheck struct {
 	// Existing means that the condition applies to the existing row that ON CONFLICT DO UPDATE would change.
 	Existing bool
 	Cond     expr.Expr
+}
+
+// DomainChecks returns the checks that a partition needs to apply set to a row of t. They enforce the domains that the assigned
+// columns refer to, which the partition does not know. Each condition is true, unless it fails with the domain's error.
+func DomainChecks(snap *catalog.Snapshot, t *catalog.Table, set []Assignment) (checks []RowCheck, err error) {
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if !c.Domain.IsReference() || !slices.ContainsFunc(set, func(s Assignment) bool { return s.Column == i }) {
+			continue
+		}
+		domain := snap.ResolveDomain(c.Domain)
+		if len(domain.Checks) == 0 {
+			continue
+		}
+		x, err := domain.Cast(expr.NewColumn(i, c.Type, c.Name))
+		if err == nil {
+			x, err = expr.NewFunction("num_nulls", x)
+		}
+		if err == nil {
+			x, err = expr.NewOperator(">=", x, expr.NewConst(datum.NewInt(0), datum.Int4))
+		}
+		if err != nil {
+			return nil, err
+		}
+		checks = append(checks, RowCheck{Cond: x})
+	}
+	return checks, nil
 }
 
 // CheckRowSecurity returns the error for the first check that the row in env fails. As in PostgreSQL, a NULL result

@@ -189,6 +189,10 @@ var LockLeases = Feature{14}
 // on tables, schemas and definitions with a memory budget.
 var LargeCatalogs = Feature{14}
 
+// DomainReferences lets a column refer to the constraints of its domain instead of copying them. It adds
+// catalog.ColumnDomain.Epoch and catalog.Domain.Validations.
+var DomainReferences = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -249,40 +249,33 @@ func (t *applyContext) checkDropDependencies(c *catalog.DropRequest) *pgerror.Er
 	return nil
 }
 
-// hasStaleDomainChecks reports whether storing the given definitions would leave a column whose check constraints
-// differ from those of its domain. This can happen because a statement that alters a domain updates only the tables
-// that it can see.
+// hasStaleDomainChecks reports whether storing the given definitions would leave a column that has an outdated copy of its
+// domain's constraints, or that a validation has missed. This can happen because a statement that alters a domain updates only
+// the tables that it can see.
 func (t *applyContext) hasStaleDomainChecks(set []catalog.Definition) bool {
-	changed := make(map[object.OID]*catalog.Definition)
-	for i := range set {
-		if d := &set[i]; d.OID != 0 && d.Domain != nil {
-			changed[d.OID] = d
-		}
-	}
-	if len(changed) == 0 {
-		return false
-	}
 	next := t.Definitions
-	for id, d := range changed {
-		next.Set(id, d)
-	}
-	for table := range t.Tables.Values() {
-		if slices.ContainsFunc(table.Columns, func(c catalog.Column) bool {
-			if c.Dropped || c.Domain == nil {
-				return false
-			}
-			chain := catalog.ChainOf(c.Domain.OID, next)
-			return slices.ContainsFunc(chain, func(d *catalog.Definition) bool { return changed[d.OID] != nil }) &&
-				!catalog.SameChecks(c.Domain.Checks, chain.Checks())
-		}) {
-			return true
+	changed := make(map[object.OID]bool)
+	var tables []*catalog.Table
+	for i := range set {
+		d := &set[i]
+		if old := t.Definitions.Get(d.OID); old != nil && old.Domain != nil && d.Domain != nil {
+			next.Set(d.OID, d)
+			changed[d.OID] = true
+			tables = append(tables, t.TablesChangingWith(old, d)...)
 		}
 	}
-	return false
+	isStale := func(c catalog.Column) bool {
+		if c.Dropped || c.Domain == nil {
+			return false
+		}
+		chain := catalog.ChainOf(c.Domain.OID, next)
+		return slices.ContainsFunc(chain, func(d *catalog.Definition) bool { return changed[d.OID] }) && !c.Domain.IsCurrent(chain)
+	}
+	return slices.ContainsFunc(tables, func(table *catalog.Table) bool { return slices.ContainsFunc(table.Columns, isStale) })
 }
 
 // checkColumnTypes rejects a table if a column uses a type or sequence that was dropped, or if a column that newly
-// uses a domain has outdated check constraints. base is the previous descriptor, or nil for a new table.
+// uses a domain has missed a change of it. base is the previous descriptor, or nil for a new table.
 func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Error {
 	for i := range table.Columns {
 		c := &table.Columns[i]
@@ -299,7 +292,7 @@ func (t *applyContext) checkColumnTypes(table, base *catalog.Table) *pgerror.Err
 		if c.Domain == nil || c.Dropped || domainOf(was) == domainOf(c) {
 			continue
 		}
-		if chain := catalog.ChainOf(c.Domain.OID, t.Definitions); chain == nil || !catalog.SameChecks(chain.Checks(), c.Domain.Checks) {
+		if chain := catalog.ChainOf(c.Domain.OID, t.Definitions); chain == nil || !c.Domain.IsCurrent(chain) {
 			return ErrDefinitionChanged()
 		}
 	}

@@ -375,7 +375,7 @@ func (b *ExprBinder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.Colum
 		}
 		found, _, err := b.columns.findColumn(p.Scope, e)
 		if c := b.config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
-			return c.Domain
+			return b.names.columnDomain(c)
 		}
 	}
 	return nil

@@ -125,8 +125,9 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	b.noteWrite(t, catalog.InsertEvent, nil)
 	n := &plan.Insert{Table: t, Source: &plan.CopyInput{Columns: len(ins.targets)}}
 	row, given := make([]expr.Expr, len(t.Columns)), make([]bool, len(t.Columns))
+	columns := b.config.Catalog.ResolveDomains(t).Columns
 	for i, at := range ins.targets {
-		column := &t.Columns[at]
+		column := &columns[at]
 		c.Columns = append(c.Columns, copydata.Column{Name: column.Name, Type: column.Type})
 		c.Targets = append(c.Targets, column)
 		row[at], given[at] = expr.NewColumn(i, column.Type, column.Name), true
@@ -142,7 +143,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 		n.Source = &plan.Filter{Input: n.Source, Cond: cond}
 	}
 	b.privileges.RequireTable(t.OID, privilege.Insert, ins.targets...)
-	if err := n.DecodeRules(); err != nil {
+	if err := n.DecodeRules(b.config.Catalog); err != nil {
 		return nil, err
 	}
 	if _, err := b.useRowRoutines(t); err != nil {

@@ -123,7 +123,7 @@ type insertBinder struct {
 	// updateChecks holds the checks of ON CONFLICT DO UPDATE: those of row security, and the WHERE conditions of the views that
 	// the INSERT writes through, which the existing row must meet.
 	updateChecks []command.RowCheck
-	rowsNeedNode bool // see catalog.Table.RowsNeedNode
+	rowsNeedNode bool // see catalog.Snapshot.RowsNeedNode
 	// defaults caches the decoded default expressions by column index.
 	defaults map[int]expr.Expr
 }
@@ -144,7 +144,10 @@ func (n *insertBinder) addChecks(p *plan.Insert, reads bool) error {
 	default:
 		p.CheckOptions = options
 	}
-	return err
+	if err != nil || p.Updates != nil {
+		return err
+	}
+	return p.Program.AddDomainChecks(n.binder.config.Catalog, n.table)
 }
 
 // defaultOf returns the default of a column, preferring a default set on a target view. The expression is decoded

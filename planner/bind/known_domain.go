@@ -296,7 +296,7 @@ func (n *insertBinder) decodeRules(p *plan.Insert) error {
 	for i := range n.table.Columns {
 		p.Domains.Set(i, commonDomain(p.Rows, func(row []expr.Expr) checked.Domain { return n.binder.columns.domains.ofConverted(row[i]) }))
 	}
-	return p.DecodeRules()
+	return p.DecodeRules(n.binder.config.Catalog)
 }
 
 // decodeRules calls DecodeRules for the write that applies the assignments.
@@ -311,5 +311,5 @@ func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) error {
 		}
 		m.Domains.Set(i, d)
 	}
-	return m.DecodeRules(a.allAssignments())
+	return m.DecodeRules(a.binder.config.Catalog, a.allAssignments())
 }

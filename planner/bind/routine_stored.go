@@ -50,7 +50,9 @@ func (b *ExprBinder) useCalls(calls []*expr.RoutineCall) error {
 // useRowRoutines records the calls that the constraints, generated columns and indexes of t make for each new row. It
 // reports whether the coordinator must compute the rows.
 func (b *dmlBinder) useRowRoutines(t *catalog.Table) (needNode bool, err error) {
-	return t.RowsNeedNode(), b.exprs.useCalls(append(t.RowRoutines(), t.IndexRoutines()...))
+	snap := b.config.Catalog
+	b.names.dependOnDomains(t)
+	return snap.RowsNeedNode(t), b.exprs.useCalls(append(snap.RowRoutines(t), t.IndexRoutines()...))
 }
 
 // noteDependentRoutines records the calls that may follow from deleting or changing a row of t: those that compute its old
@@ -59,7 +61,8 @@ func (b *dmlBinder) noteDependentRoutines(t *catalog.Table) {
 	for tables, i := []*catalog.Table{t}, 0; i < len(tables); i++ {
 		calls := tables[i].IndexRoutines()
 		if i > 0 {
-			calls = append(calls, tables[i].RowRoutines()...)
+			b.names.dependOnDomains(tables[i])
+			calls = append(calls, b.config.Catalog.RowRoutines(tables[i])...)
 		}
 		for _, r := range subtable.ReferencingKeys(b.config.Catalog, tables[i]) {
 			if r.Key.OnDelete == catalog.SetDefault || r.Key.OnUpdate == catalog.SetDefault {

@@ -42,6 +42,9 @@ type Resolver struct {
 
 // addDependencies stores in p the catalog objects that it depends on.
 func (r *Resolver) addDependencies(p *plan.Plan) {
+	for _, t := range r.tables {
+		r.dependOnDomains(t)
+	}
 	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
 	p.LockModes, p.Watched = r.lockModes, append(p.Watched, r.watched...)
 	for name, members := range r.overloads {

@@ -98,7 +98,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 		}
 	}
 	b.builder.deferPlanning(&n.Source, q)
-	if err := n.DecodeRules(); err != nil {
+	if err := n.DecodeRules(c.Catalog); err != nil {
 		return nil, err
 	}
 	plan.SkipUnaffectedRoutines(n, changed)

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -222,13 +223,35 @@ func (r *Resolver) dependOnType(t datum.Type) {
 // useDomain makes the plan depend on a domain and on the domains that it is based on. It returns their combined
 // constraints.
 func (r *Resolver) useDomain(d *catalog.Definition, array bool) *catalog.ColumnDomain {
-	chain := catalog.ChainOf(d.OID, r.config.Catalog.Definitions)
-	for _, one := range chain {
-		if !slices.Contains(r.definitions, one.Ref()) {
-			r.dependOnDefinition(one)
+	return &catalog.ColumnDomain{OID: d.OID, Checks: r.dependOnDomain(d.OID).Checks(), Array: array}
+}
+
+// columnDomain is like useDomain for the domain of a column. It returns nil if there is none.
+func (r *Resolver) columnDomain(c *catalog.Column) *catalog.ColumnDomain {
+	if c.Domain != nil {
+		r.dependOnDomain(c.Domain.OID)
+	}
+	return r.config.Catalog.ResolveDomain(c.Domain)
+}
+
+// dependOnDomains makes the plan depend on the domains of a table's columns. Their constraints and defaults can change while the
+// table keeps its version.
+func (r *Resolver) dependOnDomains(t *catalog.Table) {
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Domain != nil && !c.Dropped {
+			r.dependOnDomain(c.Domain.OID)
 		}
 	}
-	return &catalog.ColumnDomain{OID: d.OID, Checks: chain.Checks(), Array: array}
+}
+
+func (r *Resolver) dependOnDomain(id object.OID) catalog.DomainChain {
+	chain := catalog.ChainOf(id, r.config.Catalog.Definitions)
+	for _, d := range chain {
+		if !slices.Contains(r.definitions, d.Ref()) {
+			r.dependOnDefinition(d)
+		}
+	}
+	return chain
 }
 
 // domainOf returns the domain if t is a domain or an array of one, and nil otherwise.

@@ -203,8 +203,10 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		return nil, err
 	}
 	m.binder.builder.registerPushdown(&out.Program)
-	out.Program.Set, err = plan.WithGenerated(a.table, a.nonKeyAssignments())
-	return out, err
+	if out.Program.Set, err = plan.WithGenerated(a.table, a.nonKeyAssignments()); err != nil {
+		return nil, err
+	}
+	return out, out.Program.AddDomainChecks(m.binder.config.Catalog, a.table)
 }
 
 // changesPrimaryKey reports whether the statement may change the primary key of a row.

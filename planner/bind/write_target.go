@@ -361,7 +361,7 @@ func (b *dmlBinder) writeTargetBytes(t *catalog.Table) int {
 			n += len(c.Generated.Expr) * encodedBytes
 		}
 		if c.Domain != nil {
-			n += checksBytes(c.Domain.Checks)
+			n += checksBytes(b.config.Catalog.ResolveDomain(c.Domain).Checks)
 		}
 	}
 	return n

@@ -11,20 +11,21 @@ import (
 
 // MayRunInDDL reports whether a schema change may call user-defined functions for existing rows, while it validates,
 // rewrites or indexes them. Like any statement that runs routines, it then needs a transaction that the session can see.
-func MayRunInDDL(p *plan.Plan) bool {
+func MayRunInDDL(snap *catalog.Snapshot, p *plan.Plan) bool {
+	hasRoutines := func(a *plan.AlterTable) bool { return altersTableWithRoutines(snap, a) }
 	switch r := p.Root.(type) {
 	case *plan.AlterTable:
 		if r.InTransaction != nil && readsNoRows(r) { // a transaction would force a rewrite
 			return false
 		}
-		return altersTableWithRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
+		return hasRoutines(r) || r.PlanRewrite != nil && (requiresExecute(p) || domainDefaultsMayCall(r))
 	case *plan.ChangeSchema:
-		return slices.ContainsFunc(r.Tables, altersTableWithRoutines)
+		return slices.ContainsFunc(r.Tables, hasRoutines)
 	case *plan.Drop:
-		return slices.ContainsFunc(r.Reduced, altersTableWithRoutines)
+		return slices.ContainsFunc(r.Reduced, hasRoutines)
 	case *plan.ChangeDefinitions:
 		if r.TypeRewrite != nil {
-			return slices.ContainsFunc(r.TypeRewrite.Tables, altersTableWithRoutines)
+			return slices.ContainsFunc(r.TypeRewrite.Tables, hasRoutines)
 		}
 		return slices.ContainsFunc(r.Altered, func(t plan.AlteredTable) bool {
 			return slices.ContainsFunc(t.Violations, func(v command.ViolationQuery) bool { return expr.HasRoutine(v.Filter) })
@@ -39,9 +40,12 @@ func readsNoRows(a *plan.AlterTable) bool {
 		!slices.ContainsFunc(a.Spec.Table.Indexes, func(x catalog.Index) bool { return x.OID == 0 || x.Building })
 }
 
-func altersTableWithRoutines(a *plan.AlterTable) bool {
+func altersTableWithRoutines(snap *catalog.Snapshot, a *plan.AlterTable) bool {
 	t := a.Spec.Table
-	return t != nil && (t.RowRoutines() != nil || t.IndexRoutines() != nil) || slices.ContainsFunc(a.Following, altersTableWithRoutines)
+	if t != nil && (snap.RowRoutines(t) != nil || t.IndexRoutines() != nil) {
+		return true
+	}
+	return slices.ContainsFunc(a.Following, func(f *plan.AlterTable) bool { return altersTableWithRoutines(snap, f) })
 }
 
 // domainDefaultsMayCall reports whether a rewrite may evaluate the default of a domain, which may call a function.

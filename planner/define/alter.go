@@ -384,7 +384,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 		if c.NotNull && !c.Dropped && i < len(a.base.Columns) && !a.base.Columns[i].NotNull {
 			a.plan.Spec.NotNull = append(a.plan.Spec.NotNull, i)
 		}
-		if (c.NotNull || c.CheckDomain(a.binder.Env(), datum.Null) != nil) && !c.Dropped && !a.plan.Spec.Rekeyed && i >= len(a.base.Columns) && c.Missing == nil && !filled(i) {
+		if (c.NotNull || a.checkDomain(c, datum.Null) != nil) && !c.Dropped && !a.plan.Spec.Rekeyed && i >= len(a.base.Columns) && c.Missing == nil && !filled(i) {
 			a.plan.Spec.Empty = append(a.plan.Spec.Empty, i)
 		}
 	}

@@ -63,7 +63,7 @@ func (a *tableAlterer) fillNewColumn() error {
 // or schedules a table rewrite.
 func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	i, value := len(a.table.Columns)-1, a.binder.Config.Catalog.DefaultOf(c)
-	domainCalls := c.Domain != nil && catalog.CheckRoutines(c.Domain.Checks) != nil
+	domainCalls := c.Domain != nil && catalog.CheckRoutines(a.binder.Config.Catalog.ResolveDomain(c.Domain).Checks) != nil
 	switch {
 	case c.Serial:
 		if need, ok := plan.SerialPrivilege(c); ok {
@@ -93,9 +93,15 @@ func (a *tableAlterer) fillExistingRows(c *catalog.Column) error {
 	}
 	if !v.IsNull() {
 		c.Missing = datum.AppendDatum(nil, v)
-		return c.CheckDomain(a.binder.Env(), v)
+		return a.checkDomain(*c, v)
 	}
 	return nil
+}
+
+// checkDomain returns an error if v violates a constraint of the column's domain.
+func (a *tableAlterer) checkDomain(c catalog.Column, v datum.Datum) error {
+	c.Domain = a.binder.Config.Catalog.ResolveDomain(c.Domain)
+	return c.CheckDomain(a.binder.Env(), v)
 }
 
 func (a *tableAlterer) dropColumn(x *ast.DropColumn) error {

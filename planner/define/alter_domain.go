@@ -16,8 +16,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// domainAlterer applies an ALTER DOMAIN action. Columns hold a copy of the domain's constraints, and plans embed
-// its default, so the tables that use the domain change with it.
+// domainAlterer applies an ALTER DOMAIN action. A table changes with the domain only if its values must be validated, or if
+// it has a copy of the constraints. See catalog.ColumnDomain.
 type domainAlterer struct {
 	*binder
 	old, next *catalog.Definition
@@ -41,6 +41,9 @@ func (b *binder) alterDomain(s *ast.AlterDomain) (*plan.Plan, error) {
 	a := &domainAlterer{binder: b, old: old, next: &next}
 	if err := a.applyAction(s.Action); err != nil {
 		return nil, err
+	}
+	if a.validated != nil && b.Config.Catalog.Cluster.Has(format.DomainReferences) {
+		domain.Validations++
 	}
 	if size := domain.Size(); size > maxDefinitionBytes {
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "definition of domain %q is too large (%d bytes, maximum %d)", old.Name, size, maxDefinitionBytes)
@@ -137,19 +140,17 @@ func (a *domainAlterer) errNoConstraint(name ast.Ident) error {
 	return pgerror.New(pgerror.UndefinedObject, "constraint %q of domain %q does not exist", name.Name, a.old.Name)
 }
 
-// tableChanges returns the changes to the tables that use the domain or a domain derived from it.
+// tableChanges returns the changes to the tables that use the domain or a domain derived from it. A validated table gets a new
+// version, so that partitions reject the plans that may lack the constraint.
 func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) {
-	old, now := a.old.Domain, a.next.Domain
-	same := catalog.SameChecks(old.Checks, now.Checks)
+	same := catalog.SameChecks(a.old.Domain.Checks, a.next.Domain.Checks)
+	after := *a.Config.Catalog
+	after.PutDefinition(a.next)
 	checks := make(map[object.OID][]catalog.CheckConstraint) // new constraints of the domain and its derived domains
-	definitions := a.Config.Catalog.Definitions
-	definitions.Set(a.old.OID, a.next)
-	for id := range definitions.Keys() {
-		if chain := catalog.ChainOf(id, definitions); chain.Has(a.old.OID) {
-			checks[id] = chain.Checks()
-		}
+	for _, id := range after.DomainFamily(a.old.OID) {
+		checks[id] = catalog.ChainOf(id, after.Definitions).Checks()
 	}
-	for t := range a.Config.Catalog.Tables.Values() {
+	for _, t := range after.TablesChangingWith(a.old, a.next) {
 		if err := a.Budget.Interrupted(); err != nil {
 			return nil, err
 		}
@@ -166,15 +167,14 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 			if c.Dropped || c.Domain == nil {
 				continue
 			}
-			conditions, changes := checks[c.Domain.OID]
-			if !changes {
+			if _, inFamily := checks[c.Domain.OID]; !inFamily || c.Domain.IsReference() && a.validated == nil {
 				continue
 			}
 			if next == nil {
 				next = cloneTable(t)
 			}
 			c = &next.Columns[i]
-			c.Domain = &catalog.ColumnDomain{OID: c.Domain.OID, Checks: conditions, Array: c.Domain.Array, Copied: c.Domain.Copied}
+			c.Domain = after.StoredDomain(c.Domain)
 			if t.IsView() { // a view stores no rows
 				continue
 			}
@@ -188,7 +188,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 		if next == nil {
 			continue
 		}
-		if err := a.checkTableSize(next); err != nil {
+		if err := a.checkTableSize(after.ResolveDomains(next)); err != nil {
 			return nil, err
 		}
 		violations := make([]command.ViolationQuery, len(columns)) // bounded by the size limit of the table definition

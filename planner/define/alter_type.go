@@ -87,7 +87,7 @@ func (a *tableAlterer) setType(x *ast.AlterColumn, i int) error {
 		return err
 	}
 	a.retyped = append(a.retyped, typeChange{column: i, noRewrite: keepsValues, baseTypeChanged: !c.Type.Is(to)})
-	c.Type, c.Domain, a.changed = to, domain, true
+	c.Type, c.Domain, a.changed = to, a.binder.Config.Catalog.StoredDomain(domain), true
 	a.recheckPlacement = a.recheckPlacement || len(a.table.Placement.Options) > 0 // the options may hold values of the old type
 	if c.Identity {
 		return a.alterIdentitySequence(x, c, &ast.SequenceOptions{Type: &x.Type})

@@ -104,7 +104,7 @@ func (d *tableBuilder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 	if err != nil {
 		return err
 	}
-	c.Domain = domain
+	c.Domain = d.binder.Config.Catalog.StoredDomain(domain)
 	if t.IsPseudo() {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, t)
 	}

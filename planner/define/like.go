@@ -103,7 +103,8 @@ func (d *tableBuilder) likeComment(l *ast.LikeTable, from *catalog.Table, part, 
 // likeColumn returns the new table's copy of column c. A serial column shares the original's sequence, and an
 // identity column gets its own.
 func (d *tableBuilder) likeColumn(l *ast.LikeTable, c *catalog.Column, to map[int]int) (catalog.Column, error) {
-	out := catalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Domain: c.Domain, Collation: c.Collation, UserCollation: c.UserCollation, UsesCType: c.UsesCType}
+	out := catalog.Column{Name: c.Name, Type: c.Type, NotNull: c.NotNull, Collation: c.Collation, UserCollation: c.UserCollation, UsesCType: c.UsesCType}
+	out.Domain = d.binder.Config.Catalog.StoredDomain(c.Domain)
 	if err := checkNewColumnName(d.table, c.Name); err != nil && d.inheritedColumn(c.Name) < 0 {
 		return out, err
 	}

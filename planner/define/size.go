@@ -18,7 +18,7 @@ const (
 
 // checkTableSize fails if t's definition is too large.
 func (b *binder) checkTableSize(t *catalog.Table) error {
-	if size := t.Size(); size > maxDefinitionBytes {
+	if size := b.Config.Catalog.ResolveDomains(t).Size(); size > maxDefinitionBytes {
 		return errTooLarge(t, size)
 	}
 	if size := len(command.AppendTable(nil, t)); size > maxEncodedBytes {

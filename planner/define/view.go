@@ -242,16 +242,15 @@ func (d *tableBuilder) inheritDomainAndCollation(i int, of bind.QueryColumn) err
 	c, snap := &d.table.Columns[i], d.binder.Config.Catalog
 	c.Domain = nil
 	if from := snap.ColumnOf(object.OID(of.Table), int(of.Position)); from != nil && from.Type == c.Type {
-		c.Domain = from.Domain
+		c.Domain = snap.StoredDomain(from.Domain)
 	}
 	if def := snap.Definitions.Get(of.Domain.OID); def != nil && c.Domain == nil && !d.table.IsView() {
-		c.Domain = &catalog.ColumnDomain{OID: def.OID, Array: of.Domain.Array, Checks: catalog.ChainOf(def.OID, snap.Definitions).Checks()}
+		c.Domain = snap.StoredDomain(&catalog.ColumnDomain{OID: def.OID, Array: of.Domain.Array})
 		c.Type.Mod = def.Domain.Base.Mod
 	}
-	copied := catalog.Column{Type: c.Type, Domain: of.Domain.Remaining(c.Domain)}
+	copied := catalog.Column{Type: c.Type, Domain: of.Domain.Remaining(snap.ResolveDomain(c.Domain))}
 	rejectsNull := !d.table.IsView() && copied.CheckDomain(d.binder.Env(), datum.Null) != nil
 	if rejectsNull && snap.Cluster.Has(format.CopiedDomains) {
-		c.Domain = new(*c.Domain)
 		c.Domain.Copied = true
 	}
 	d.binder.requireTypeUsage(newTypeRef(c.Type, c.Domain))

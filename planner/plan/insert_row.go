@@ -24,7 +24,8 @@ type rowRules struct {
 
 // rowRulesOf decodes the rules for a write. known has the domains that the new values have already, and set has the
 // assignments of an update.
-func rowRulesOf(t *catalog.Table, event catalog.TriggerEvents, known checked.Row, set []command.Assignment) (r rowRules, err error) {
+func rowRulesOf(snap *catalog.Snapshot, t *catalog.Table, event catalog.TriggerEvents, known checked.Row, set []command.Assignment) (r rowRules, err error) {
+	t = snap.ResolveDomains(t)
 	if r.generated, err = generatedOf(t); err != nil {
 		return r, err
 	}
@@ -99,13 +100,13 @@ func (r *rowRules) skipUnaffectedRoutines(changed []command.Assignment) {
 }
 
 // DecodeRules decodes the table's generated columns and row constraints for Build. Call it once for each plan.
-func (n *Insert) DecodeRules() (err error) {
+func (n *Insert) DecodeRules(snap *catalog.Snapshot) (err error) {
 	n.newKeys = !slices.ContainsFunc(n.Rows, func(row []expr.Expr) bool {
 		return !slices.ContainsFunc(n.Table.PrimaryKey, func(c int) bool {
 			return expr.GeneratesUniqueValue(row[c]) && (n.Table.Columns[c].Hidden || !n.Table.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent))
 		})
 	})
-	n.rules, err = rowRulesOf(n.Table, catalog.InsertEvent, n.Domains, nil)
+	n.rules, err = rowRulesOf(snap, n.Table, catalog.InsertEvent, n.Domains, nil)
 	return err
 }
 

@@ -21,7 +21,7 @@ func buildInsert(t *testing.T) *Insert {
 	}
 	table.Checks = []catalog.CheckConstraint{{Name: "t_a_check", Text: "a > 0", Expr: expr.Append(nil, cond)}}
 	n := &Insert{Table: table, Rows: [][]expr.Expr{{param(0, datum.Int4), param(1, datum.Text), nil, nil}}}
-	if err := n.DecodeRules(); err != nil {
+	if err := n.DecodeRules(&catalog.Snapshot{}); err != nil {
 		t.Fatal(err)
 	}
 	return n

@@ -75,8 +75,8 @@ func (m *ModifyRows) CheckTarget(row []datum.Datum) error {
 
 // DecodeRules decodes the table's generated columns and row constraints for NewRow. Call it once for each plan,
 // with the statement's assignments.
-func (m *ModifyRows) DecodeRules(set []command.Assignment) (err error) {
-	m.rules, err = rowRulesOf(m.Table, catalog.UpdateEvent, m.Domains, set)
+func (m *ModifyRows) DecodeRules(snap *catalog.Snapshot, set []command.Assignment) (err error) {
+	m.rules, err = rowRulesOf(snap, m.Table, catalog.UpdateEvent, m.Domains, set)
 	return err
 }
 

@@ -237,3 +237,11 @@ type PushdownExpr struct {
 	// Volatile means that the expressions use random values, so commands must carry a seed.
 	Volatile bool
 }
+
+// AddDomainChecks makes partitions check the values of p.Set against the domains of t's columns. As in PostgreSQL, that precedes
+// the checks of row security.
+func (p *PushdownExpr) AddDomainChecks(snap *catalog.Snapshot, t *catalog.Table) error {
+	checks, err := command.DomainChecks(snap, t, p.Set)
+	p.Checks = append(checks, p.Checks...)
+	return err
+}

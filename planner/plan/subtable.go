@@ -78,13 +78,14 @@ func TableOIDColumn(t *catalog.Table) int { return 2 * (len(t.Columns) + len(cat
 
 // translator converts the parts of a write from the named table to a subtable. It keeps the first error.
 type translator struct {
+	snap       *catalog.Snapshot
 	named, sub *catalog.Table
 	columns    []int // see subtable.Columns
 	err        error
 }
 
-func newTranslator(named, sub *catalog.Table) *translator {
-	return &translator{named: named, sub: sub, columns: subtable.Columns(named, sub)}
+func newTranslator(snap *catalog.Snapshot, named, sub *catalog.Table) *translator {
+	return &translator{snap: snap, named: named, sub: sub, columns: subtable.Columns(named, sub)}
 }
 
 // rewrite replaces the columns of x, which may be nil.
@@ -170,7 +171,7 @@ func (tr *translator) modifyRows(m *ModifyRows, assigned []int) (out ModifyRows,
 	}
 	out.Assigned = append(out.Assigned, generated...)
 	out.Program = tr.program(&m.Program, fromNewRow(out.Assigned))
-	err = out.DecodeRules(set)
+	err = out.DecodeRules(tr.snap, set)
 	return out, err
 }
 
@@ -184,8 +185,8 @@ func (m *ModifyRows) SerialColumn(column int) *catalog.Column {
 
 // ForSubtable returns the write of the rows that are stored in t. It has no Source. Each of its rows consists of the new and
 // the old values of t's columns, followed by the row of m.Source.
-func (m *ModifyRows) ForSubtable(t *catalog.Table) (*ModifyRows, error) {
-	tr := newTranslator(m.Table, t)
+func (m *ModifyRows) ForSubtable(snap *catalog.Snapshot, t *catalog.Table) (*ModifyRows, error) {
+	tr := newTranslator(snap, m.Table, t)
 	out, err := tr.modifyRows(m, m.Subtables.Set)
 	out.OldRow = len(t.Columns)
 	out.Checks = append(m.Subtables.Tenants.checks(t, false), out.Checks...)
@@ -204,8 +205,8 @@ func (m *ModifyRows) ForSubtable(t *catalog.Table) (*ModifyRows, error) {
 }
 
 // ForSubtable returns the INSERT of the rows that belong in t. Its input rows are results of n.Values.
-func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
-	tr := newTranslator(n.Table, t)
+func (n *Insert) ForSubtable(snap *catalog.Snapshot, t *catalog.Table) (_ *Insert, err error) {
+	tr := newTranslator(snap, n.Table, t)
 	row := make([]expr.Expr, len(t.Columns))
 	for i := range t.Columns {
 		switch c := &t.Columns[i]; {
@@ -239,7 +240,7 @@ func (n *Insert) ForSubtable(t *catalog.Table) (_ *Insert, err error) {
 		out.Updates.Checks = slices.Concat(n.Tenants.checks(t, true), n.Tenants.checks(t, false), out.Updates.Checks)
 		out.Updates.OldRow = len(t.Columns) + len(catalog.SystemColumns)
 	}
-	return out, cmp.Or(tr.err, out.DecodeRules())
+	return out, cmp.Or(tr.err, out.DecodeRules(snap))
 }
 
 // arbitersIn returns the indexes of a subtable that implement the conflict target, or nil if its storage key does.

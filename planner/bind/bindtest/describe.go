@@ -31,7 +31,9 @@ func DescribeTable(t *catalog.Table) []string {
 		if c.Generated != nil {
 			s += ", generated " + c.Generated.Text + " = " + formatEncoded(c.Generated.Expr)
 		}
-		if c.Domain != nil {
+		if c.Domain.IsReference() {
+			s += fmt.Sprintf(", domain of epoch %d", c.Domain.Epoch)
+		} else if c.Domain != nil {
 			s += fmt.Sprintf(", domain with %d checks", len(c.Domain.Checks))
 		}
 		if c.Missing != nil {

@@ -175,7 +175,7 @@ func (s *culpritSearch) target(t *catalog.Table) *searchedTable {
 	to := &searchedTable{n: s.n}
 	if s.n.Tree != nil {
 		var err error
-		if to.n, err = s.n.ForSubtable(t); err != nil {
+		if to.n, err = s.n.ForSubtable(s.wr.Catalog(), t); err != nil {
 			return nil
 		}
 	}

@@ -219,7 +219,7 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 			}
 		}
 		ids := slices.DeleteFunc(slices.Clone(a.ids), func(id object.ID) bool { return id == "" })
-		if in.joinsParentsLater() && localUUIDColumn(in.n, x) >= 0 { // the keys are new, and not final yet
+		if in.joinsParentsLater() && localUUIDColumn(in.wr.Catalog(), in.n, x) >= 0 { // the keys are new, and not final yet
 			ids = nil
 		}
 		if a.existing, err = in.wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, in.wr.lockWait); err != nil {

@@ -55,7 +55,7 @@ func ChoosesLocalKeys(snap *catalog.Snapshot, root plan.Root, x *catalog.Index) 
 		return false
 	}
 	x = n.Table.PlacingIndex(x)
-	if drawn := localUUIDColumn(n, x) >= 0; drawn || !x.Primary {
+	if drawn := localUUIDColumn(snap, n, x) >= 0; drawn || !x.Primary {
 		return drawn
 	}
 	column, sequence := localKeyColumn(snap, n)

@@ -26,10 +26,10 @@ func generatesUUID(x expr.Expr) bool {
 
 // localUUIDColumn returns the column whose generated UUIDs an INSERT can choose so that its entries of x are local, or -1. A column
 // serves only the first index that it affects. User-defined functions must not see a value that is replaced.
-func localUUIDColumn(n *plan.Insert, x *catalog.Index) int {
+func localUUIDColumn(snap *catalog.Snapshot, n *plan.Insert, x *catalog.Index) int {
 	t := n.Table
 	if !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Type.Is(datum.UUID) }) ||
-		t.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent) || t.RowRoutines() != nil || x.Routines() != nil {
+		t.HasRowTriggers(catalog.BeforeTrigger, catalog.InsertEvent) || snap.RowRoutines(t) != nil || x.Routines() != nil {
 		return -1
 	}
 	for _, c := range t.FreeKeyColumns(x) {
@@ -49,7 +49,7 @@ func (in *insertExecution) chooseUUIDs(ctx context.Context, rows []plan.Inserted
 		return nil
 	}
 	for i := range t.Indexes {
-		if column := localUUIDColumn(in.n, &t.Indexes[i]); column >= 0 {
+		if column := localUUIDColumn(in.wr.Catalog(), in.n, &t.Indexes[i]); column >= 0 {
 			if err := in.redrawUUIDs(ctx, &t.Indexes[i], column, rows); err != nil {
 				return err
 			}

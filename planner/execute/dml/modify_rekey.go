@@ -146,7 +146,7 @@ func (f *rowsToModify) addUnkeyed(ctx context.Context, row []datum.Datum) error 
 // updateOnNode executes an update or delete that cannot be pushed down, because it sets primary key columns, takes new
 // values from the session or has BEFORE ROW triggers. A scan returns the new and the old version of each row.
 func (wr *Writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int) error {
-	rows, err := asModifyRows(m, serial)
+	rows, err := asModifyRows(wr.Catalog(), m, serial)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (wr *Writer) updateOnNode(ctx context.Context, m *plan.Modify, serial []int
 }
 
 // asModifyRows returns the plan for updateOnNode. Its source has the new values of all columns, and then the old ones.
-func asModifyRows(m *plan.Modify, serial []int) (*plan.ModifyRows, error) {
+func asModifyRows(snap *catalog.Snapshot, m *plan.Modify, serial []int) (*plan.ModifyRows, error) {
 	t := m.Table
 	old := projection.AllColumns(t)
 	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
@@ -181,7 +181,7 @@ func asModifyRows(m *plan.Modify, serial []int) (*plan.ModifyRows, error) {
 			rows.Domains.Set(i, checked.OfColumn(t.Columns[i].Domain))
 		}
 	}
-	err := rows.DecodeRules(m.Program.Set)
+	err := rows.DecodeRules(snap, m.Program.Set)
 	return rows, err
 }
 

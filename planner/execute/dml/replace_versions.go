@@ -47,7 +47,7 @@ func (wr *Writer) DeleteOldVersions(ctx context.Context, t *catalog.Table, chang
 
 // CreateNewVersions creates the new rows of changes, and checks all of their constraints except foreign keys.
 func (wr *Writer) CreateNewVersions(ctx context.Context, t *catalog.Table, changes []constraint.RowChange) error {
-	constraints, err := command.NewRowConstraints(t)
+	constraints, err := command.NewRowConstraints(wr.Catalog().ResolveDomains(t))
 	if err != nil {
 		return err
 	}

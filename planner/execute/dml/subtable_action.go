@@ -38,7 +38,7 @@ func needsDeclarer(declarer *catalog.Table, m *plan.Modify) bool {
 
 // applyThrough executes an action on a subtable as a write to the divided table declarer.
 func (cw constraintWrites) applyThrough(ctx context.Context, sub *Writer, declarer *catalog.Table, a *constraint.Action) error {
-	m, err := throughDeclarer(declarer, a)
+	m, err := throughDeclarer(sub.Catalog(), declarer, a)
 	if err != nil {
 		return err
 	}
@@ -60,9 +60,9 @@ func (cw constraintWrites) applyThrough(ctx context.Context, sub *Writer, declar
 
 // throughDeclarer returns the plan for applyThrough. Its source has the new values of the declarer's columns, the OID of the
 // subtable, and the subtable's old row.
-func throughDeclarer(declarer *catalog.Table, a *constraint.Action) (*plan.ModifyRows, error) {
+func throughDeclarer(snap *catalog.Snapshot, declarer *catalog.Table, a *constraint.Action) (*plan.ModifyRows, error) {
 	t := a.Modify.Table
-	own, err := asModifyRows(a.Modify, a.Serial)
+	own, err := asModifyRows(snap, a.Modify, a.Serial)
 	if err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func (r *rowRouter) target(ctx context.Context, t *catalog.Table) (_ *routedRows
 	if err := wr.Tx.Schema.InstallDescriptors(ctx, []*catalog.Table{t}); err != nil {
 		return nil, err
 	}
-	if to.n, err = r.n.ForSubtable(t); err != nil {
+	if to.n, err = r.n.ForSubtable(r.wr.Catalog(), t); err != nil {
 		return nil, err
 	}
 	to.triggers.insert, err = wr.beginSubtableTriggers(t, catalog.InsertEvent, nil, r.named.insert)

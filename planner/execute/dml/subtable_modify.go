@@ -98,7 +98,7 @@ func (s *subtableModify) writeOf(m *plan.ModifyRows, row []datum.Datum) (w *subt
 	}
 	w = &subtableWrite{StoredIn: s.m.Subtables.Tables[id.table]}
 	w.columns, s.writes[id] = subtable.Columns(m.Table, w.Table), w
-	if w.m, err = m.ForSubtable(w.Table); err != nil {
+	if w.m, err = m.ForSubtable(s.wr.Catalog(), w.Table); err != nil {
 		return nil, err
 	}
 	w.triggers, err = s.wr.beginSubtableTriggers(w.Table, plan.TriggerEventOf(m.Kind), w.m.Assigned, s.named)
