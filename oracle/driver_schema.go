@@ -1,12 +1,10 @@
 package oracle
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -27,8 +25,6 @@ const (
 	// purgeBatchTables is the number of tables that one purge command examines. A transaction can drop thousands of
 	// tables.
 	purgeBatchTables = 16
-	// parallelTables is the number of table commands sent to a partition concurrently.
-	parallelTables = 32
 	// verifyMoveWait limits how long a validation waits for one step of the moves in flight. The table stays fenced
 	// during the wait, and a move may be waiting for a transaction that needs the table.
 	verifyMoveWait = 10 * time.Second
@@ -110,44 +106,21 @@ func (d *driver) sendDescriptors(what string, j *state.SchemaJob, tables, droppe
 	snap := d.machine.Snapshot()
 	d.strays.add(dropped)
 	parts := j.Partitions(snap)
+	installs := installCommands(tables)
 	installed := d.forPartitions(parts, what, d.liveJob(j), func(p object.PartitionID) error {
-		return forTablesConcurrently(tables, func(t *catalog.Table) error {
-			if t == nil || d.isSuperseded(t) || t.Placement.IsAuto() && !slices.Contains(snap.PartitionsOf(t), p) {
-				return nil
-			}
-			return forTablesConcurrently(append(t.EntryTables(nil), t), func(one *catalog.Table) error {
-				_, err := d.execute(p, t.ID, command.NewInstallTable(one))
-				return err
-			})
-		})
+		needed := func(t *catalog.Table) bool {
+			return !d.isSuperseded(t) && (!t.Placement.IsAuto() || slices.Contains(snap.PartitionsOf(t), p))
+		}
+		return d.sendTableCommands(installs, needed, d.executeIn(p))
 	})
 	if !installed || len(dropped) == 0 {
 		return installed
 	}
 	defer d.dropping.add(j.ID)()
+	drops := dropCommands(dropped)
 	return d.forPartitions(parts, what, d.liveJob(j), func(p object.PartitionID) error {
-		return forTablesConcurrently(dropped, func(t *catalog.Table) error {
-			_, err := d.execute(p, 0, &command.DropTable{Table: t.ID})
-			return err
-		})
+		return d.sendTableCommands(drops, nil, d.executeIn(p))
 	})
-}
-
-// forTablesConcurrently calls the given function for every table. It runs parallelTables calls at a time, so that
-// the resulting commands can share a log entry.
-func forTablesConcurrently(tables []*catalog.Table, each func(*catalog.Table) error) error {
-	for some := range slices.Chunk(tables, parallelTables) {
-		errs := make([]error, len(some))
-		var wg sync.WaitGroup
-		for i, t := range some {
-			wg.Go(func() { errs[i] = each(t) })
-		}
-		wg.Wait()
-		if err := cmp.Or(errs...); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // isSuperseded reports whether the table has a newer descriptor or was dropped. Sending t to the partitions would

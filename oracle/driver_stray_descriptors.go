@@ -53,12 +53,11 @@ func (d *driver) dropStrayDescriptors() {
 	if !backoff.Sleep(d.ctx, strayDelay) {
 		return
 	}
-	tables, parts := d.strays.take(), slices.DeleteFunc(d.machine.PartitionIDs(), d.unavailable.has)
+	drops, parts := dropCommands(d.strays.take()), slices.DeleteFunc(d.machine.PartitionIDs(), d.unavailable.has)
 	d.forPartitions(parts, "drop", func() bool { return false }, func(p object.PartitionID) error {
-		return forTablesConcurrently(tables, func(t *catalog.Table) error {
+		return d.sendTableCommands(drops, nil, func(body command.Body) (any, error) {
 			// d.execute would record the partition as unavailable, and no retry would correct that.
-			_, err := d.partitions.Execute(d.ctx, p, &command.DropTable{Table: t.ID})
-			return err
+			return d.partitions.Execute(d.ctx, p, body)
 		})
 	})
 }

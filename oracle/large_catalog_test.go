@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
@@ -202,5 +205,61 @@ func testChangesOfDifferentItemsMerge(t *testing.T) {
 	r, e := o.cache.Catalog().RoleByID(app.ID), o.cache.Catalog().Entry(table.OID, catalog.TableClass)
 	if len(r.DefaultPrivileges) != 2 || len(r.MemberOf) != 2 || len(e.ACL) != 3 {
 		t.Errorf("the role is %+v and the table's privileges are %v, want the items of both transactions", r, e.ACL)
+	}
+}
+
+// Partitions receive the descriptors and the drops of many tables in few commands, unless older nodes may read them.
+func TestDescriptorsAreBatched(t *testing.T) {
+	const tables, partitions = 64, 4
+	// Creating, fencing and dropping the tables each take one round of commands. 32 drops fill a batch.
+	for version, want := range map[int]int{13: 3 * tables, 14: 4} {
+		bubble.Test(t, func(t *testing.T) {
+			o, commands := startOracleOfVersion(t, version), 0
+			o.partitions.mu.Lock()
+			o.partitions.before = func(object.PartitionID, command.Body) error {
+				commands++
+				return nil
+			}
+			o.partitions.mu.Unlock()
+			d := o.newCatalogTxn(1)
+			o.createInTxn(d, tables, 0)
+			o.commit(d)
+			synctest.Wait()
+			if err := o.cache.Drop(o.ctx(), catalog.DropRequest{Tables: allTables(o.cache.Catalog())}); err != nil {
+				t.Fatal(err)
+			}
+			o.partitions.mu.Lock()
+			defer o.partitions.mu.Unlock()
+			if p := o.partitions.all[1]; commands != want*partitions || len(p.dropped) != tables {
+				t.Errorf("version %d: %d commands have dropped %d tables, want %d and %d", version, commands, len(p.dropped), want*partitions, tables)
+			}
+		})
+	}
+}
+
+// The commands that a batch leaves out are sent individually.
+func TestStoppedBatchIsCompleted(t *testing.T) { bubble.Test(t, testStoppedBatchIsCompleted) }
+
+func testStoppedBatchIsCompleted(t *testing.T) {
+	const tables = 2 * minBatchCommands
+	o := startOracle(t)
+	o.partitions.mu.Lock()
+	o.partitions.before = func(_ object.PartitionID, body command.Body) error {
+		if b, ok := body.(*command.TableBatch); ok {
+			b.Commands = b.Commands[:3]
+		}
+		return nil
+	}
+	o.partitions.mu.Unlock()
+	d := o.newCatalogTxn(1)
+	o.createInTxn(d, tables, 0)
+	o.commit(d)
+	synctest.Wait()
+	o.partitions.mu.Lock()
+	defer o.partitions.mu.Unlock()
+	for id, p := range o.partitions.all {
+		if len(p.tables) != tables {
+			t.Errorf("partition %d has %d descriptors, want %d", id, len(p.tables), tables)
+		}
 	}
 }

@@ -119,6 +119,15 @@ func (p *memoryPartition) execute(body command.Body) any {
 		delete(p.tables, b.Table)
 		maps.DeleteFunc(p.objects, func(id object.ID, _ memoryObject) bool { return id.Table() == b.Table })
 		maps.DeleteFunc(p.markers, func(id object.ID, _ memoryMarker) bool { return id.Table() == b.Table })
+	case *command.TableBatch:
+		done := new(command.Result)
+		for _, c := range b.Commands {
+			if result, _ := p.execute(c).(*command.Result); result != nil && result.Rejection != nil {
+				break
+			}
+			done.Affected++
+		}
+		return done
 	case *command.InstallSlots:
 		for _, s := range b.Slots {
 			p.slots[s] = true

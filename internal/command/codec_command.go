@@ -44,6 +44,7 @@ const (
 	kindRetainByDatabase
 	kindCountGroups
 	kindDepartOmitsStall // followed by the rest of a Depart with OmitsStall set
+	kindTableBatch
 )
 
 // AppendCommand encodes a command.
@@ -151,6 +152,12 @@ func AppendBody(dst []byte, body Body) []byte {
 		return AppendTable(append(dst, kindInstallTable), b.Table)
 	case *DropTable:
 		return appendUint(append(dst, kindDropTable), uint64(b.Table))
+	case *TableBatch:
+		dst = appendUint(append(dst, kindTableBatch), uint64(len(b.Commands)))
+		for _, c := range b.Commands {
+			dst = AppendBody(dst, c)
+		}
+		return dst
 	case *InstallSlots:
 		dst = append(dst, kindInstallSlots)
 		dst = wire.AppendUvarints(dst, b.Slots)
@@ -224,12 +231,14 @@ func (r *reader) body() Body {
 			}
 		}
 		return b
-	case kindInstallTable:
-		return &InstallTable{Table: r.table()}
-	case kindInstallAndBuild:
-		return &InstallTable{Table: r.table(), BuildsIfEmpty: true}
-	case kindDropTable:
-		return &DropTable{Table: object.TableID(r.Uvarint32())}
+	case kindInstallTable, kindInstallAndBuild, kindDropTable:
+		return r.tableCommand(kind)
+	case kindTableBatch:
+		b := &TableBatch{Commands: make([]Body, r.Count(2))}
+		for i := range b.Commands {
+			b.Commands[i] = r.tableCommand(r.Byte())
+		}
+		return b
 	case kindInstallSlots:
 		return &InstallSlots{Slots: r.slots(), Version: r.version()}
 	case kindSplitSlots:
@@ -403,6 +412,18 @@ func AppendTable(dst []byte, t *catalog.Table) []byte {
 		text = nil // the decoder rejects an empty descriptor
 	}
 	return wire.AppendBytes(dst, text)
+}
+
+// tableCommand decodes a command that a TableBatch may contain.
+func (r *reader) tableCommand(kind byte) Body {
+	switch kind {
+	case kindInstallTable, kindInstallAndBuild:
+		return &InstallTable{Table: r.table(), BuildsIfEmpty: kind == kindInstallAndBuild}
+	case kindDropTable:
+		return &DropTable{Table: object.TableID(r.Uvarint32())}
+	}
+	r.Reject("invalid command in a batch")
+	return nil
 }
 
 func (r *reader) table() *catalog.Table {

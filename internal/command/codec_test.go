@@ -42,6 +42,7 @@ func exampleBodies() []Body {
 		&CleanUpMove{Moves: []object.LocationVersion{3}, Arrived: true},
 		&InstallTable{Table: table},
 		&DropTable{Table: 1<<32 - 1},
+		&TableBatch{Commands: []Body{NewInstallTable(table), &DropTable{Table: 7}}},
 		&InstallSlots{Slots: []object.HashSlot{0, object.NumHashSlots - 1}, Version: 4},
 		&RaiseVersionFloor{Floor: 1<<64 - 1},
 		&ForgetResults{},

@@ -18,7 +18,7 @@ type Command struct {
 }
 
 // Body is the operation that a command performs. It is one of *Write, *Depart, *Arrive, *CleanUpMove,
-// *InstallTable, *DropTable, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
+// *InstallTable, *DropTable, *TableBatch, *InstallSlots, *RaiseVersionFloor, *Prepare, *Finalize, *Resolve, *BuildIndex,
 // *LoadIndex, *CountGroups, *Discard, *SplitSlots, *ForgetResults, *RetainChanges and *CancelCommand.
 type Body interface{ body() }
 

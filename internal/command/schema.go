@@ -24,6 +24,16 @@ type DropTable struct {
 	Table object.TableID
 }
 
+// TableBatch executes InstallTable and DropTable commands in order. It stops before the first one that would wait for a lock,
+// fail or be rejected, and Result.Affected is the number of those that it has executed. The sender must send the others
+// individually. It needs format.LargeCatalogs.
+//
+// A batch never enters the lock queue. It would block all of its tables there, and could deadlock with transactions that use
+// different ones.
+type TableBatch struct {
+	Commands []Body
+}
+
 // BuildIndex performs one step of building a local index, limited to the work allowed for one log entry. From the
 // first step on, writes maintain the index. Result.Rest holds the key ranges that remain to be scanned, and the
 // sender repeats the command until it is empty. The command does nothing if the index is already built or does not
@@ -47,6 +57,7 @@ const BuildPause = 3
 
 func (*InstallTable) body() {}
 func (*DropTable) body()    {}
+func (*TableBatch) body()   {}
 func (*BuildIndex) body()   {}
 func (*LoadIndex) body()    {}
 func (*CountGroups) body()  {}

@@ -186,7 +186,7 @@ var AllAccents = Feature{14}
 var LockLeases = Feature{14}
 
 // LargeCatalogs sends and saves changes of the catalog in pieces, lists only the changed schemas in them, and replaces the caps
-// on tables, schemas and definitions with a memory budget.
+// on tables, schemas and definitions with a memory budget. It adds command.TableBatch, and requests for the sizes of some tables.
 var LargeCatalogs = Feature{14}
 
 // DomainReferences lets a column refer to the constraints of its domain instead of copying them. It adds

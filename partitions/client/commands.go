@@ -58,7 +58,7 @@ func (c *Client) deliver(ctx context.Context, r *Router, k *rpc.Command) (any, e
 		}
 		return outcome, err
 	case *command.Finalize, *command.Resolve, *command.CancelCommand, *command.CleanUpMove, *command.RaiseVersionFloor, *command.BuildIndex, *command.Discard, *command.ForgetResults,
-		*command.RetainChanges, *command.CountGroups:
+		*command.RetainChanges, *command.CountGroups, *command.TableBatch:
 		// These commands never wait for locks.
 	default:
 		c.cancelAsync(k)

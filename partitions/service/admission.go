@@ -318,6 +318,10 @@ func writeSetOf(body command.Body) (w writeSet) {
 		w.spans = command.TableSpans(b.Table)
 	case *command.DropTable:
 		w.spans = []command.Span{command.TableSpan(b.Table), command.TableSpan(b.Table.Copies())}
+	case *command.TableBatch:
+		for _, c := range b.Commands {
+			w.spans = append(w.spans, writeSetOf(c).spans...)
+		}
 	case *command.InstallSlots:
 		w.all = true
 	case *command.SplitSlots:

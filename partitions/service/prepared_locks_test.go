@@ -350,9 +350,13 @@ func TestMoveLockedObject(t *testing.T) {
 }
 
 // A schema change revokes the row locks on its table, except for those of the transaction that changes the schema.
-func TestSchemaChangeRevokesRowLocks(t *testing.T) { bubble.Test(t, testSchemaChangeRevokesRowLocks) }
+func TestSchemaChangeRevokesRowLocks(t *testing.T) {
+	for _, batched := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) { testSchemaChangeRevokesRowLocks(t, batched) })
+	}
+}
 
-func testSchemaChangeRevokesRowLocks(t *testing.T) {
+func testSchemaChangeRevokesRowLocks(t *testing.T, batched bool) {
 	c := NewCluster(t, New, 1, nil)[0].Client
 	Fill(t, c, 1, 2)
 	grantOf := func(owner object.TransactionID) command.LockGrant {
@@ -368,11 +372,15 @@ func testSchemaChangeRevokesRowLocks(t *testing.T) {
 	next := Table()
 	next.Version++
 	next.Fenced, next.Holder = true, changing
+	var install command.Body = &command.InstallTable{Table: next}
+	if batched {
+		install = &command.TableBatch{Commands: []command.Body{&command.DropTable{Table: next.ID + 1}, install}}
+	}
 	for _, lost := range []bool{true, false} { // the descriptor may be installed twice
 		MustLock(t, c, changing, 1, 1000)
 		MustLock(t, c, other, 1, 1001)
 		own, others := grantOf(changing), grantOf(other)
-		if _, err := c.Execute(TestContext(t), 1, &command.InstallTable{Table: next}); err != nil {
+		if _, err := c.Execute(TestContext(t), 1, install); err != nil {
 			t.Fatal(err)
 		}
 		if grantOf(changing) != own || (grantOf(other) != others) != lost {

@@ -228,10 +228,10 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 	for _, body := range commands {
 		switch b := body.(type) {
 		case *command.InstallTable:
-			if r.machine.Fences(b) {
-				q.Spans, q.Mode, q.Exempt = append(q.Spans, command.TableSpans(b.Table)...), command.ForUpdate, b.Table.Holder
-				table.Seize(q)
-			}
+			r.seizeFencedTables(table, q, b)
+			return q, nil
+		case *command.TableBatch:
+			r.seizeFencedTables(table, q, b.Commands...)
 			return q, nil
 		case *command.Write:
 			rpc.AddWriteLocks(q, b)
@@ -455,4 +455,25 @@ func (s *Service) Unlock(_ context.Context, p object.PartitionID, owner object.T
 		table.ReleaseObjects(owner, ids)
 	}
 	return r.group.CheckOwned() // otherwise a child may have copied the locks
+}
+
+// seizeFencedTables gives q the row locks on the tables that the commands fence. A transaction keeps its locks if it holds all of
+// those tables.
+func (r *replica) seizeFencedTables(table *rowlocks.Table, q *rowlocks.Request, commands ...command.Body) {
+	for _, c := range commands {
+		b, installs := c.(*command.InstallTable)
+		if !installs || !r.machine.Fences(b) {
+			continue
+		}
+		if len(q.Spans) == 0 {
+			q.Exempt = b.Table.Holder
+		} else if q.Exempt != b.Table.Holder {
+			q.Exempt = object.TransactionID{}
+		}
+		q.Spans = append(q.Spans, command.TableSpans(b.Table)...)
+	}
+	if len(q.Spans) > 0 {
+		q.Mode = command.ForUpdate
+		table.Seize(q)
+	}
 }

@@ -297,6 +297,12 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 		cost = len(command.AppendTable(nil, b.Table)) / descriptorBytesPerCost
 	case *command.DropTable:
 		cost = dropCost
+	case *command.TableBatch:
+		var sum time.Duration
+		for _, c := range b.Commands {
+			sum += m.Cost(c)
+		}
+		return sum
 	case *command.BuildIndex:
 		if m.AverageRowBytes(b.Table) > 0 {
 			cost = maxBuildObjects * (objectCost + cacheMissCost)

@@ -343,6 +343,8 @@ func (x *applyContext) execute(body command.Body, by object.CommandID) (any, err
 		return x.installTable(b)
 	case *command.DropTable:
 		return x.dropTable(b)
+	case *command.TableBatch:
+		return x.tableBatch(b, by)
 	case *command.InstallSlots:
 		return x.installSlots(b)
 	case *command.SplitSlots:

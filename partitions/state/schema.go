@@ -128,6 +128,26 @@ func (x *applyContext) dropTable(b *command.DropTable) (*command.Result, error) 
 	return &command.Result{Affected: size.Objects}, nil
 }
 
+// tableBatch executes the leading commands of a batch that succeed without waiting.
+func (x *applyContext) tableBatch(b *command.TableBatch, by object.CommandID) (*command.Result, error) {
+	done := new(command.Result)
+	for _, c := range b.Commands {
+		if !x.m.locks.Idle() && x.mustWait(c) {
+			break
+		}
+		x.begin()
+		outcome, err := x.execute(c, by)
+		if err != nil {
+			return nil, err
+		}
+		if result := outcome.(*command.Result); result.Rejection != nil || result.Err != nil {
+			break
+		}
+		done.Affected++
+	}
+	return done, nil
+}
+
 // maxPointDeletions is the number of keys up to which deleteTableRange deletes them individually.
 const maxPointDeletions = 32
 

@@ -53,3 +53,24 @@ func TestDropTableOfAnySize(t *testing.T) {
 		}
 	}
 }
+
+// A batch stops at a table that is locked or dropped, and blocks no later command.
+func TestTableBatchNeverWaits(t *testing.T) {
+	f := newPair(t)
+	f.says("prepare", prep(tx(1), two, increment(directoryTable, 1, 10)), "yes")
+	newer := testTable(t, directoryTable)
+	newer.Version++
+	batch := &command.TableBatch{Commands: []command.Body{
+		&command.DropTable{Table: 5000}, command.NewInstallTable(newer), &command.DropTable{Table: staticTable},
+	}}
+	f.says("batch with a locked table", batch, "1")
+	f.says("write to the locked table", increment(directoryTable, 2, 10), "1")
+	f.says("write to the table after it", create(staticTable, 1, 1, 0), "1")
+	f.says("commit", commits(tx(1)), "rest 0")
+	f.says("batch", batch, "3")
+	f.reopen()
+	f.says("write to the changed table", increment(directoryTable, 2, 10), "schema old")
+	f.says("write to the dropped table", create(staticTable, 2, 1, 0), "schema old")
+	batch.Commands[1] = command.NewInstallTable(testTable(t, staticTable))
+	f.says("batch with a dropped table", batch, "1")
+}

@@ -50,7 +50,7 @@ func commandProtocol(typeName string) Protocol {
 		return Move
 	case "CreateTable", "alterTable", "dropTables", "truncateTables", "changePolicy", "changeRoles", "changeSchema",
 		"changeEntries", "changeDefinitions", "changePartition", "changePlacementGroup", "restartSequence",
-		"InstallTable", "DropTable", "ForgetResults", "AdvanceJob", "BackfillDirectory", "PurgeDirectory":
+		"InstallTable", "DropTable", "TableBatch", "ForgetResults", "AdvanceJob", "BackfillDirectory", "PurgeDirectory":
 		return SchemaChange
 	case "BuildIndex", "LoadIndex", "CountGroups":
 		return IndexBuild
