@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/spill"
@@ -34,14 +36,17 @@ type sampledDatabase struct {
 // flakyStatus reports no table sizes while down is true, as a server does if a partition does not respond.
 type flakyStatus struct {
 	status.Source
-	down bool
+	down     bool
+	reported atomic.Int64 // sizes
 }
 
-func (s *flakyStatus) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+func (s *flakyStatus) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
 	if s.down {
 		return nil, nil
 	}
-	return s.Source.TableSizes(ctx)
+	sizes, err := s.Source.TableSizes(ctx, tables...)
+	s.reported.Add(int64(len(sizes)))
+	return sizes, err
 }
 
 func newSampledDatabase(t *testing.T, cfg Config) *sampledDatabase {

@@ -154,6 +154,11 @@ func (o *Objects) TablesIn(schema object.OID) []*Table {
 	return o.tablesWith(term{kind: inSchema, oid: schema})
 }
 
+// CountTablesIn returns the length of TablesIn in constant time.
+func (o *Objects) CountTablesIn(schema object.OID) int {
+	return o.tableIndex.ids.Get(term{kind: inSchema, oid: schema}).Len()
+}
+
 // DefinitionsIn returns the definitions of a schema, sorted by OID.
 func (o *Objects) DefinitionsIn(schema object.OID) []*Definition {
 	return o.definitionsWith(term{kind: inSchema, oid: schema})

@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/partitions/rpc"
 )
 
-// Status returns the status reported by the partition's leader.
-func (c *Client) Status(ctx context.Context, p object.PartitionID) (rpc.Status, error) {
-	return AskLeader(ctx, c, p, func(s rpc.Service) (rpc.Status, error) { return s.LeaderStatus(ctx, p) })
+// Status returns the status reported by the partition's leader. For tables, see rpc.Reports.LeaderStatus.
+func (c *Client) Status(ctx context.Context, p object.PartitionID, tables ...object.TableID) (rpc.Status, error) {
+	return AskLeader(ctx, c, p, func(s rpc.Service) (rpc.Status, error) { return s.LeaderStatus(ctx, p, tables...) })
 }
 
 // hasLeaderTimeout is long enough for an election.

@@ -93,6 +93,7 @@ func TestFormats(t *testing.T) {
 	check("close", nil, nil, func() (any, error) { return nil, c.CloseCursor(ctx, p, cursor) })
 	check("renew cursors", nil, nil, func() (any, error) { return nil, c.RenewCursors(ctx, []uint64{6, 7}) })
 	check("status", []byte("{}"), Status{}, func() (any, error) { return c.LeaderStatus(ctx, p) })
+	check("status of tables", []byte("{}"), Status{}, func() (any, error) { return c.LeaderStatus(ctx, p, 7, 300) })
 	validation := &command.ValidateResult{Changes: command.ChangeList{Index: 1}}
 	check("validate", command.AppendValidateResult(nil, validation), validation, func() (any, error) { return c.Validate(ctx, p, &command.ValidateRequest{}, false) })
 	evaluation := &command.EvaluateResult{Changes: command.ChangeList{Index: 1}}

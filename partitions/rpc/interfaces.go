@@ -81,8 +81,9 @@ type Pins interface {
 
 // Reports are the calls that ask a leader about its partition.
 type Reports interface {
-	// LeaderStatus returns the status of the leader's replica.
-	LeaderStatus(ctx context.Context, p object.PartitionID) (Status, error)
+	// LeaderStatus returns the status of the leader's replica. If tables are given, its sizes and markers cover only
+	// those. That needs format.LargeCatalogs.
+	LeaderStatus(ctx context.Context, p object.PartitionID, tables ...object.TableID) (Status, error)
 	// Inspect lists the partition's transactions, and its locks if locks is set.
 	Inspect(ctx context.Context, p object.PartitionID, locks bool) (Inspection, error)
 	// Installation returns a large commit that the partition is applying to one of the tables.

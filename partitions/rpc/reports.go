@@ -98,9 +98,13 @@ type Installation struct {
 }
 
 // LeaderStatus implements Service.
-func (r Remote) LeaderStatus(ctx context.Context, p object.PartitionID) (Status, error) {
+func (r Remote) LeaderStatus(ctx context.Context, p object.PartitionID, tables ...object.TableID) (Status, error) {
+	req := partitionRequest(p)
+	if len(tables) > 0 {
+		req = wire.AppendUvarints(req, tables)
+	}
 	var status Status
-	answer, err := r.Call(ctx, r.Node, MethodStatus, partitionRequest(p))
+	answer, err := r.Call(ctx, r.Node, MethodStatus, req)
 	if err == nil {
 		err = format.Unmarshal(answer, &status)
 	}
@@ -108,11 +112,16 @@ func (r Remote) LeaderStatus(ctx context.Context, p object.PartitionID) (Status,
 }
 
 func (s handlers) handleStatus(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
-	p, _, err := decodePartition(req)
-	if err != nil {
+	in := newWireDecoder(req)
+	p := in.partition()
+	var tables []object.TableID
+	if in.Len() > 0 {
+		tables = in.tables()
+	}
+	if err := in.Done(); err != nil {
 		return nil, err
 	}
-	status, err := s.LeaderStatus(ctx, p)
+	status, err := s.LeaderStatus(ctx, p, tables...)
 	if err != nil {
 		return nil, err
 	}

@@ -41,12 +41,12 @@ func (r *replica) inspect(now time.Time, locks bool) rpc.Inspection {
 }
 
 // LeaderStatus implements rpc.Service.
-func (s *Service) LeaderStatus(_ context.Context, p object.PartitionID) (rpc.Status, error) {
+func (s *Service) LeaderStatus(_ context.Context, p object.PartitionID, tables ...object.TableID) (rpc.Status, error) {
 	r, err := s.leadingReplica(p)
 	if err != nil {
 		return rpc.Status{}, err
 	}
-	return s.statusOf(r), nil
+	return s.statusOf(r, tables...), nil
 }
 
 // Inspect implements rpc.Service.

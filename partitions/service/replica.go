@@ -348,7 +348,7 @@ func (r *replica) park(ctx context.Context, awaiting func() (bool, error)) (read
 	}
 }
 
-func (r *replica) status(node object.NodeID) rpc.Status {
+func (r *replica) status(node object.NodeID, tables []object.TableID) rpc.Status {
 	gs := r.group.Status()
 	s := rpc.Status{
 		Partition: r.id, Node: node, Leader: gs.Role.Leader, Leading: gs.Role.Leading,
@@ -359,7 +359,7 @@ func (r *replica) status(node object.NodeID) rpc.Status {
 	for _, peer := range gs.Replicas {
 		s.Replicas = append(s.Replicas, peer.Node)
 	}
-	for table, size := range r.machine.Sizes() {
+	for table, size := range r.machine.Sizes(tables...) {
 		s.Markers += size.Markers
 		if size.Objects > 0 {
 			s.Tables[table] = rpc.Size{Objects: size.Objects, Bytes: size.Bytes}

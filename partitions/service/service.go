@@ -250,8 +250,8 @@ func (s *Service) Status() []rpc.Status {
 	return all
 }
 
-func (s *Service) statusOf(r *replica) rpc.Status {
-	status := r.status(s.node)
+func (s *Service) statusOf(r *replica, tables ...object.TableID) rpc.Status {
+	status := r.status(s.node, tables)
 	status.Cursors, status.Pins = s.cursors.count(), s.pins.count()
 	return status
 }

@@ -24,7 +24,7 @@ func (s *Statements) SampleTables(ctx context.Context, v *ast.Vacuum) error {
 	if err != nil || !v.Sample {
 		return err
 	}
-	if err := s.Sizes.Refresh(ctx); err != nil {
+	if err := s.Sizes.Refresh(ctx, tables); err != nil {
 		return err
 	}
 	for _, t := range tables {

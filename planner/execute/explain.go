@@ -49,8 +49,9 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	stored := slices.DeleteFunc(slices.Clone(e.st.Plan.Tables), (*catalog.Table).IsView)
 	stats.TablesTogether = len(e.st.Catalog().PartitionsOf(stored...)) == 1
 	e.explainConstraints(stats, x.Plan.Root)
-	uncounted := waits.CountRoundTrips(ctx, 0)               // these calls must not make a delegated statement seem misplaced
-	if sizes, err := e.x.TableSizes(uncounted); err == nil { // without sizes the plan shows estimates
+	if len(stored) > 0 {
+		uncounted := waits.CountRoundTrips(ctx, 0)       // these calls must not make a delegated statement seem misplaced
+		sizes, _ := e.x.TableSizes(uncounted, stored...) // without sizes the plan shows estimates
 		stats.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
 			stats.Sizes[id] = size.Objects

@@ -63,12 +63,13 @@ func (x *Executor) NextValue(ctx context.Context, tx *txn.Transaction, s *stmt.S
 // InitEnv prepares an environment in which a session evaluates expressions without an execution.
 func (x *Executor) InitEnv(env *expr.Env, settings *stmt.Settings) { settings.InitEnv(env, x.cfg.Rand) }
 
-// TableSizes returns the number of objects and bytes of each table, as reported by the partitions.
-func (x *Executor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+// TableSizes returns the number of objects and bytes of each table, as reported by the partitions. If tables are given, it may
+// omit the others.
+func (x *Executor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
 	if x.deps.Status == nil {
 		return nil, nil
 	}
-	return x.deps.Status.TableSizes(ctx)
+	return x.deps.Status.TableSizes(ctx, tables...)
 }
 
 // Partitions returns the status of every partition.

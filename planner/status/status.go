@@ -19,8 +19,8 @@ type Source interface {
 	// result is sorted by partition (0 is the oracle) and node. It is as expensive as reading all data.
 	Replicas(ctx context.Context) ([]Replica, error)
 	// TableSizes returns the size of each table, summed over all partitions. A table is omitted if a partition's
-	// leader was unreachable.
-	TableSizes(ctx context.Context) (map[object.TableID]Size, error)
+	// leader was unreachable. If tables are given, the result may omit the others.
+	TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]Size, error)
 	// Moves returns the moves that the oracle still has on record, oldest first.
 	Moves(ctx context.Context) ([]catalog.Move, error)
 	Policies(ctx context.Context) ([]PlacementPolicy, error)

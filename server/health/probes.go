@@ -147,7 +147,7 @@ type Catalog interface {
 
 // Partitions reaches the leaders of partitions. See partitions.Client.
 type Partitions interface {
-	Status(context.Context, object.PartitionID) (rpc.Status, error)
+	Status(context.Context, object.PartitionID, ...object.TableID) (rpc.Status, error)
 }
 
 // Readiness checks a node that serves clients.

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/catalog/occupancy"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/oracle/state"
@@ -68,7 +69,7 @@ type Oracle interface {
 
 // Partitions asks the leaders of partitions. See partitions.Client.
 type Partitions interface {
-	Status(context.Context, object.PartitionID) (partitionrpc.Status, error)
+	Status(context.Context, object.PartitionID, ...object.TableID) (partitionrpc.Status, error)
 	Transactions(context.Context, []object.PartitionID) []partitionrpc.Transaction
 	Locks(context.Context, []object.PartitionID) []partitionrpc.Lock
 	PlacementGroupSizes(context.Context, object.PartitionID, []object.ID) ([]*partitionrpc.Size, error)
@@ -133,14 +134,14 @@ func (m *Monitor) ChangeLog(ctx context.Context) (changelog.Status, error) {
 
 // partitionStatuses requests the status of each partition in all from its leader. An element is nil if the leader does
 // not respond.
-func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition) []*partitionrpc.Status {
+func (m *Monitor) partitionStatuses(ctx context.Context, all []catalog.Partition, tables ...object.TableID) []*partitionrpc.Status {
 	out := make([]*partitionrpc.Status, len(all))
 	ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	for i, p := range all {
 		calls.Go(func() {
-			if s, err := m.deps.Partitions.Status(ctx, p.ID); err == nil {
+			if s, err := m.deps.Partitions.Status(ctx, p.ID, tables...); err == nil {
 				out[i] = &s
 			}
 		})
@@ -176,14 +177,28 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 
 // TableSizes returns the size of each table, summed over its partitions. It omits a table if one of them does not respond,
 // because a partial sum would be misleading. The hidden tables of global indexes are included.
-func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Size, error) {
+//
+// If tables are given, the result has only those, and the work does not depend on the size of the catalog.
+func (m *Monitor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
 	snap := m.deps.Catalog.Catalog()
-	used := m.occupancy.All(snap)
+	var used []object.PartitionID
+	var ids []object.TableID
+	wanted := snap.Tables.Values()
+	if len(tables) == 0 {
+		used = m.occupancy.All(snap)
+	} else {
+		tables, ids = publishedTables(snap, tables)
+		used = snap.PartitionsOf(slices.DeleteFunc(slices.Clone(tables), (*catalog.Table).IsView)...)
+		wanted = slices.Values(tables)
+	}
+	if !snap.Cluster.Has(format.LargeCatalogs) {
+		ids = nil
+	}
 	asked := slices.DeleteFunc(slices.Clone(snap.Partitions), func(p catalog.Partition) bool { return !slices.Contains(used, p.ID) })
-	statuses := m.partitionStatuses(ctx, asked) // first, because listing a large catalog may use up the caller's timeout
-	out := make(map[object.TableID]status.Size, snap.Tables.Len())
+	statuses := m.partitionStatuses(ctx, asked, ids...) // first, because listing a large catalog may use up the caller's timeout
+	out := make(map[object.TableID]status.Size)
 	owners := make(map[object.TableID]*catalog.Table) // of the hidden tables
-	for t := range snap.Tables.Values() {
+	for t := range wanted {
 		out[t.ID] = status.Size{}
 		for i := range t.Indexes {
 			if id := t.Indexes[i].Entries; id != 0 {
@@ -206,6 +221,23 @@ func (m *Monitor) TableSizes(ctx context.Context) (map[object.TableID]status.Siz
 		}
 	}
 	return out, nil
+}
+
+// publishedTables returns the descriptors that snap has for tables, and their IDs with those of their entry tables.
+func publishedTables(snap *catalog.Snapshot, tables []*catalog.Table) (published []*catalog.Table, ids []object.TableID) {
+	for _, t := range tables {
+		if t = snap.Tables.Get(t.ID); t == nil {
+			continue
+		}
+		published = append(published, t)
+		ids = append(ids, t.ID)
+		for i := range t.Indexes {
+			if id := t.Indexes[i].Entries; id != 0 {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return published, ids
 }
 
 // PartitionLoad returns the size and load of each partition, ordered by ID, for placement policies. Stale

@@ -153,11 +153,18 @@ func (m *Partition) setSize(t object.TableID, s stored.Size) {
 	}
 }
 
-// Sizes returns the size of each table in this partition.
-func (m *Partition) Sizes() map[object.TableID]stored.Size {
+// Sizes returns the size of each of the given tables in this partition, or of all its tables if none are given.
+func (m *Partition) Sizes(tables ...object.TableID) map[object.TableID]stored.Size {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return maps.Clone(m.sizes)
+	if len(tables) == 0 {
+		return maps.Clone(m.sizes)
+	}
+	sizes := make(map[object.TableID]stored.Size, len(tables))
+	for _, id := range tables {
+		sizes[id] = m.sizes[id]
+	}
+	return sizes
 }
 
 func (m *Partition) tableSize(id object.TableID) stored.Size {

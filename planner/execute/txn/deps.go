@@ -36,8 +36,9 @@ type Dependencies struct {
 	CountChanges func(table object.OID, rows int64)
 }
 
-// TableSizes returns the number of objects and bytes of each table, as reported by the partitions.
-type TableSizes func(context.Context) (map[object.TableID]status.Size, error)
+// TableSizes returns the number of objects and bytes of each table, as reported by the partitions. If tables are given, it may
+// omit the others.
+type TableSizes func(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error)
 
 // Catalog is the node's copy of the oracle's catalog.
 type Catalog interface {
