@@ -166,6 +166,7 @@ func TestFormatOfCommands(t *testing.T) {
 	logged(g, "conclude without a limit", func(c *Finalize) { c.Objects = 0 })
 	logged[Resolve](g, "resolve")
 	logged[CancelCommand](g, "withdraw")
+	g.Constants("command kinds for large catalogs", formattest.Names{"table batch": kindTableBatch})
 	formattest.Binary[Body](g, "command: table batch", &TableBatch{Commands: []Body{&DropTable{Table: 7}, &DropTable{Table: 300}}},
 		formattest.Appender(AppendBody), DecodeBody)
 }
