@@ -178,7 +178,7 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 // TableSizes returns the size of each table, summed over its partitions. It omits a table if one of them does not respond,
 // because a partial sum would be misleading. The hidden tables of global indexes are included.
 //
-// If tables are given, the result has only those, and the work does not depend on the size of the catalog.
+// If tables are given, the result has only those, and the work does not depend on the size of the catalog. It uses only their IDs.
 func (m *Monitor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
 	snap := m.deps.Catalog.Catalog()
 	var used []object.PartitionID

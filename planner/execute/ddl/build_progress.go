@@ -23,7 +23,7 @@ type buildProgress struct {
 // startProgress begins progress reporting for an index or constraint, and makes the session the owner of all builds in own. The
 // caller must call end.
 func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id object.OID, own indexSet) *buildProgress {
-	p := &buildProgress{report: dx.Settings.BuildProgress, countRows: dx.rowCounter(ctx, t)}
+	p := &buildProgress{report: dx.Settings.BuildProgress, countRows: dx.rowCounter(ctx, t.ID)}
 	if p.report == nil {
 		return p
 	}
@@ -38,10 +38,10 @@ func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id obje
 }
 
 // rowCounter returns a function that estimates the number of rows in a table.
-func (dx *executor) rowCounter(ctx context.Context, table *catalog.Table) func() int64 {
+func (dx *executor) rowCounter(ctx context.Context, table object.TableID) func() int64 {
 	return func() int64 {
-		sizes, _ := dx.svc.deps.TableSizes(ctx, table)
-		return sizes[table.ID].Objects
+		sizes, _ := dx.svc.deps.TableSizes(ctx, &catalog.Table{ID: table})
+		return sizes[table].Objects
 	}
 }
 
@@ -54,7 +54,7 @@ func (dx *executor) reportJob(p pgcatalog.JobProgress) {
 
 // startRewriteProgress returns the function that counts the rows of a blocking rewrite.
 func (dx *executor) startRewriteProgress(ctx context.Context, of catalog.TableRef) (addRows func(int64)) {
-	p := &buildProgress{countRows: dx.rowCounter(ctx, of), report: func(b *pgcatalog.BuildProgress) {
+	p := &buildProgress{countRows: dx.rowCounter(ctx, of.ID), report: func(b *pgcatalog.BuildProgress) {
 		dx.reportJob(pgcatalog.JobProgress{Command: dx.Plan.Tag, ID: of.Name, Phase: "rewriting rows", Unit: "rows", Done: b.RowsDone, Total: b.Rows})
 	}}
 	p.addRows(0)
