@@ -30,7 +30,7 @@ func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 		}
 	}
 	for t := range v.Tables.Values() {
-		v.addPlacementGroupMember(t.Desc)
+		v.updateMembers(t.Desc.ID, nil, t)
 		v.count(t, 1)
 	}
 	return v, nil

@@ -10,29 +10,37 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// addPlacementGroupMember adds a table to Members if it uses placement groups.
-func (v *Schema) addPlacementGroupMember(d *catalog.Table) {
-	if !d.Grouped() {
+// updateMembers moves a table to the Members of its new descriptor. Either version may be nil. A schema group may have thousands of
+// tables, so the list is not copied for a new version of a member, or if members are dropped in ascending order.
+func (v *Schema) updateMembers(id object.TableID, old, next *Table) {
+	from, to := placementGroupOf(old), placementGroupOf(next)
+	if from == to {
 		return
 	}
-	group := d.Placement.Group.ID
-	at, _ := slices.BinarySearch(v.Members.Get(group), d.ID)
-	v.Members.Set(group, slices.Insert(slices.Clone(v.Members.Get(group)), at, d.ID))
+	if from != 0 {
+		members := v.Members.Get(from)
+		switch at, _ := slices.BinarySearch(members, id); {
+		case len(members) == 1:
+			v.Members.Delete(from)
+		case at == 0:
+			v.Members.Set(from, members[1:])
+		default:
+			v.Members.Set(from, slices.Concat(members[:at], members[at+1:]))
+		}
+	}
+	if to != 0 {
+		members := v.Members.Get(to)
+		at, _ := slices.BinarySearch(members, id)
+		v.Members.Set(to, slices.Concat(members[:at], []object.TableID{id}, members[at:]))
+	}
 }
 
-// removePlacementGroupMember removes a table from Members.
-func (v *Schema) removePlacementGroupMember(id object.TableID) {
-	t := v.Tables.Get(id)
+// placementGroupOf returns the key of t in Members, or 0 if t is nil or does not use placement groups.
+func placementGroupOf(t *Table) object.TableID {
 	if t == nil || !t.Desc.Grouped() {
-		return
+		return 0
 	}
-	group := t.Desc.Placement.Group.ID
-	left := slices.DeleteFunc(slices.Clone(v.Members.Get(group)), func(other object.TableID) bool { return other == id })
-	if len(left) == 0 {
-		v.Members.Delete(group)
-	} else {
-		v.Members.Set(group, left)
-	}
+	return t.Desc.Placement.Group.ID
 }
 
 // Knows reports whether the schema recognizes id. That is the case for the id of a current or dropped table, and for

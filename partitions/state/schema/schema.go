@@ -31,13 +31,12 @@ func (v *Schema) CloneMaps() {
 
 // SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.
 func (v *Schema) SetTable(id object.TableID, t *Table) {
-	v.removePlacementGroupMember(id)
+	v.updateMembers(id, v.Tables.Get(id), t)
 	v.count(v.Tables.Get(id), -1)
 	if t == nil {
 		v.Tables.Delete(id)
 	} else {
 		v.Tables.Set(id, t)
-		v.addPlacementGroupMember(t.Desc)
 		v.count(t, 1)
 	}
 }
