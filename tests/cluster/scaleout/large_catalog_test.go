@@ -123,6 +123,7 @@ func TestLargeChangeSurvivesOracleLeader(t *testing.T) {
 			"after prepareCatalogTxn", // the first piece
 			"before FinalizeCatalogTxn",
 			"after FinalizeCatalogTxn",
+			"after TableBatch",
 		} {
 			err := c.killAt(step, c.migration())
 			mayHaveCommitted := slices.Contains([]string{"", "40003"}, harness.SQLState(err))
@@ -134,6 +135,18 @@ func TestLargeChangeSurvivesOracleLeader(t *testing.T) {
 				c.check(n)
 			}
 		}
+
+		// The leader dies when only some partitions have the fences of a drop.
+		schemas := make([]string, c.tenants)
+		for s := range schemas {
+			schemas[s] = fmt.Sprint("s", s)
+		}
+		drop := "DROP SCHEMA IF EXISTS " + strings.Join(schemas, ", ") + " CASCADE"
+		if err := c.killAt("after TableBatch", drop); err != nil {
+			c.exec(c.anyNode(), drop)
+		}
+		c.await(c.anyNode(), countColumns, "0")
+		c.await(c.anyNode(), "SELECT sum(objects) FROM ssmr.partitions", "0")
 	})
 }
 
