@@ -41,6 +41,7 @@ func runVirtually(t *testing.T, args []string, judge func(*testing.T, *verdict))
 			configureHooks(t, cfg.env)
 			c := testcluster.Prepare(artifactReporter{t}, cfg.nodes, cfg.settings...)
 			c.Schedule, c.TornPages = cfg.schedule, tornPages
+			c.LeaksOnPurpose = planted.Is(planted.LostRelease)
 			c.Network.SetClientRoundTrip(*clientRoundTrip)
 			return c.Cluster, c.Network
 		}

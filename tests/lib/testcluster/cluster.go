@@ -23,6 +23,8 @@ type Cluster struct {
 	Schedule *interleave.Schedule
 	// TornPages, if it is set before the nodes start, chooses unsynced pages that survive a power failure. Otherwise none does.
 	TornPages *rand.Rand
+	// LeaksOnPurpose turns off the final check for leftovers, for a planted bug that causes them.
+	LeaksOnPurpose bool
 
 	t        harness.Reporter
 	launches atomic.Int64 // processes so far

@@ -21,7 +21,7 @@ const (
 // their clients have gone. It repairs the network and the disks if it has to wait, but starts no node. A cluster that has lost
 // a majority cannot clean up, and passes.
 func (c *Cluster) checkLeftovers() {
-	if c.t.Failed() {
+	if c.t.Failed() || c.LeaksOnPurpose {
 		return
 	}
 	c.Network.clients.Close()
