@@ -113,7 +113,7 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c := &Cache{cfg: cfg.withDefaults(), client: client}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.locations = locationcache.New(c.cfg.Bytes)
-	c.sequences.holder, c.sequences.unused = newHolderID(), make(chan struct{}, 1)
+	c.sequences.holder = newHolderID()
 	c.snapshot.Store(state.InitialCatalog())
 	c.lastContact.Store(monotonicNow())
 	limits := batchLimits{maxItems: maxItemsPerCall, parallel: maxConcurrentCalls, maxQueued: maxQueuedItems}
@@ -128,11 +128,12 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 	c.refreshBatcher = newRequestBatcher(c.ctx, limits, c.refreshCatalog)
 	c.catalogTxns = newCatalogTxnRegistry()
 	c.releases.init(c)
+	c.sequences.init(c.cfg.Now, c.returnValues)
 	c.sequences.standing = make(chan struct{}, 1)
 	c.running.Go(c.subscribe)
 	c.running.Go(c.releases.run)
 	c.running.Go(c.maintainCatalogTxns)
-	c.running.Go(c.returnIdleBlocks)
+	c.running.Go(func() { c.sequences.returnIdleBlocks(c.ctx) })
 	c.running.Go(c.maintainStandingBlocks)
 	return c, nil
 }
@@ -141,7 +142,10 @@ func NewCache(cfg CacheConfig, client *Client) (*Cache, error) {
 func (c *Cache) Close() {
 	ctx, cancel := context.WithTimeout(c.ctx, blockIdleTime)
 	defer cancel()
-	c.returnBlocks(ctx, 0)
+	c.sequences.returnBlocks(ctx, 0)
+	if local := c.client.local.Load(); local != nil { // Raft stops before the service does
+		local.reserves.returnBlocks(ctx, 0)
+	}
 	c.stop()
 	c.running.Wait()
 	c.locateBatcher.close()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"math/rand/v2"
-	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
@@ -86,8 +85,7 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 			b.standingUse.Store(began.UnixNano())
 			wakeUp(c.sequences.standing)
 		}
-		values = b.Cut(count)
-		b.usage.values, b.usage.last = b.usage.values+values.N, began
+		values = b.take(count, began)
 		b.demand.Add(-count) // before the next caller gets the lock
 		return false, nil
 	})
@@ -147,50 +145,16 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	return false, nil
 }
 
-// returnIdleBlocks runs until the cache is closed. It returns the values of idle blocks to the oracle, so that a burst
-// of calls leaves no gap.
-func (c *Cache) returnIdleBlocks() {
-	for {
-		select {
-		case <-c.sequences.unused:
-		case <-c.ctx.Done():
-			return
-		}
-		for busy := true; busy && backoff.Sleep(c.ctx, blockIdleTime/2); {
-			busy = c.returnBlocks(c.ctx, blockIdleTime)
-		}
-	}
-}
-
-// returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
-// blocks have values. It ignores standing blocks unless that time is 0.
-func (c *Cache) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
-	for _, b := range c.sequences.all() {
-		if b.lock(ctx) != nil {
-			break
-		}
-		kept := b.isStanding() && idle > 0
-		if !kept && b.N > 0 && c.cfg.Now().Sub(b.usage.last) >= idle {
-			c.returnValues(ctx, b)
-		}
-		busy = busy || !kept && b.N > 0
-		b.unlock()
-	}
-	return busy
-}
-
 // returnValues empties a locked block, and offers its values to the oracle. They become a gap if that fails or if later
 // values have been reserved.
 func (c *Cache) returnValues(ctx context.Context, b *sequenceBlock) {
 	c.endStanding(b)
-	unused, snap := b.Cut(b.N), c.Catalog()
-	d := snap.Definitions.Get(b.id)
-	if unused.N == 0 || d == nil || d.Sequence.State != b.definition.State {
+	unused := b.giveUp()
+	d := c.Catalog().Definitions.Get(b.id)
+	if unused == nil || d == nil || d.Sequence.State != unused.State {
 		return
 	}
-	_, _ = c.client.call(ctx, methodReturnSequenceValues, state.EncodeCommand(&state.ReturnSequenceValues{
-		Sequence: b.id, State: b.definition.State, Epoch: b.state.Epoch, Reserved: b.state.Last, Used: unused.First - unused.Step,
-	}))
+	_, _ = c.client.call(ctx, methodReturnSequenceValues, state.EncodeCommand(unused))
 }
 
 // fetchSequenceBlock reserves count values at the oracle and returns them with the sequence's current position. If

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle/state"
 )
@@ -29,15 +30,28 @@ const (
 
 // sequenceCache holds the blocks of sequence values that this node has reserved.
 type sequenceCache struct {
+	sequenceBlocks
 	holder   uint64        // identifies this cache to the oracle
-	unused   chan struct{} // holds a token if a block has gained values that no caller may need
 	standing chan struct{} // holds a token if a standing block was used
+}
+
+// sequenceBlocks holds a block for each sequence, and returns the values that nobody uses.
+type sequenceBlocks struct {
+	now          func() time.Time
+	returnValues func(context.Context, *sequenceBlock) // empties a locked block
+	unused       chan struct{}                         // holds a token if a block has gained values that no caller may need
 
 	mu     sync.Mutex
 	blocks map[object.OID]*sequenceBlock // guarded by mu
 }
 
-func (s *sequenceCache) block(id object.OID) *sequenceBlock {
+func (s *sequenceBlocks) init(now func() time.Time, returnValues func(context.Context, *sequenceBlock)) {
+	s.now = now
+	s.returnValues = returnValues
+	s.unused = make(chan struct{}, 1)
+}
+
+func (s *sequenceBlocks) block(id object.OID) *sequenceBlock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.blocks[id]
@@ -61,10 +75,42 @@ func wakeUp(worker chan<- struct{}) {
 }
 
 // all returns a copy of the map of blocks.
-func (s *sequenceCache) all() map[object.OID]*sequenceBlock {
+func (s *sequenceBlocks) all() map[object.OID]*sequenceBlock {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.blocks)
+}
+
+// returnIdleBlocks runs until ctx ends. It returns the values of idle blocks to the sequence, so that a burst of calls
+// leaves no gap.
+func (s *sequenceBlocks) returnIdleBlocks(ctx context.Context) {
+	for {
+		select {
+		case <-s.unused:
+		case <-ctx.Done():
+			return
+		}
+		for busy := true; busy && backoff.Sleep(ctx, blockIdleTime/2); {
+			busy = s.returnBlocks(ctx, blockIdleTime)
+		}
+	}
+}
+
+// returnBlocks returns the values of the blocks that have been unused for the given time. It reports whether other
+// blocks have values. It ignores standing blocks unless that time is 0.
+func (s *sequenceBlocks) returnBlocks(ctx context.Context, idle time.Duration) (busy bool) {
+	for _, b := range s.all() {
+		if b.lock(ctx) != nil {
+			break
+		}
+		kept := b.isStanding() && idle > 0
+		if !kept && b.N > 0 && s.now().Sub(b.usage.last) >= idle {
+			s.returnValues(ctx, b)
+		}
+		busy = busy || !kept && b.N > 0
+		b.unlock()
+	}
+	return busy
 }
 
 // sequenceBlock holds the unused reserved values of one sequence. Its lock is held while the next block is fetched,
@@ -118,6 +164,25 @@ func (b *sequenceBlock) add(answer state.SequenceAllocation) {
 		b.SequenceBlock = more
 	}
 	b.state = answer.SequenceState
+}
+
+// take removes up to n values for a call that began at the given time.
+func (b *sequenceBlock) take(n int64, began time.Time) catalog.SequenceBlock {
+	values := b.Cut(n)
+	b.usage.values += values.N
+	b.usage.last = began
+	return values
+}
+
+// giveUp empties the block, and returns the command that makes its values available again. It is nil if there are none.
+func (b *sequenceBlock) giveUp() *state.ReturnSequenceValues {
+	unused := b.Cut(b.N)
+	if unused.N == 0 {
+		return nil
+	}
+	return &state.ReturnSequenceValues{
+		Sequence: b.id, State: b.definition.State, Epoch: b.state.Epoch, Reserved: b.state.Last, Used: unused.First - unused.Step,
+	}
 }
 
 // prefetch returns how many values to reserve in addition to those that callers are waiting for. Near the end of the

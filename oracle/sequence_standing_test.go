@@ -70,7 +70,7 @@ func TestIdleStandingBlockIsKept(t *testing.T) { bubble.Test(t, testIdleStanding
 func testIdleStandingBlockIsKept(t *testing.T) {
 	s := startStandingBlocks(t)
 	s.pass(2 * renewalPeriod)
-	if s.a.renewBlocks() || s.a.returnBlocks(s.ctx(), blockIdleTime) {
+	if s.a.renewBlocks() || s.a.sequences.returnBlocks(s.ctx(), blockIdleTime) {
 		t.Error("an idle block still causes work")
 	}
 	s.wantNext(s.a, 3)

@@ -111,6 +111,7 @@ type Service struct {
 	fences          fenceWaits
 	commits         commitQueue
 	retention       retentionState
+	reserves        sequenceBlocks // see drawSequenceValues
 
 	ctx     context.Context
 	stop    context.CancelFunc
@@ -134,6 +135,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 		active: make(map[object.LocationVersion]bool),
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
+	s.reserves.init(time.Now, s.returnReserve)
 	for method, h := range s.handlers() {
 		cfg.Transport.Handle(method, func(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
 			return h(ctx, req)
@@ -141,6 +143,7 @@ func NewService(cfg ServiceConfig, machine *state.Machine, group RaftGroup, part
 	}
 	cfg.Transport.HandleStream(streamUpdates, s.serveUpdates)
 	s.running.Go(s.watchLeadership)
+	s.running.Go(func() { s.reserves.returnIdleBlocks(s.ctx) })
 	return s, nil
 }
 
@@ -341,36 +344,6 @@ func (s *Service) handleRelease(ctx context.Context, req []byte) ([]byte, error)
 		return nil, err
 	}
 	_, err := s.propose(ctx, c)
-	return nil, err
-}
-
-func (s *Service) handleSequence(ctx context.Context, req []byte) ([]byte, error) {
-	d := codec.NewDecoder(req)
-	c := &state.AllocateSequence{Sequence: object.OID(d.Uvarint32()), State: object.OID(d.Uvarint32()), Count: d.Uvarint(), Holder: d.Uvarint()}
-	if err := d.Done(); err != nil {
-		return nil, err
-	}
-	if c.Count == 0 { // the node only checks that its block is still valid
-		var now state.SequenceAllocation
-		err := s.group.Read(ctx, func() error {
-			now = s.machine.SequenceStatus(c.Sequence, c.State)
-			return nil
-		})
-		return appendSequenceAllocation(nil, now), err
-	}
-	result, err := s.propose(ctx, c)
-	if err != nil {
-		return nil, err
-	}
-	return appendSequenceAllocation(nil, result.(state.SequenceAllocation)), nil
-}
-
-func (s *Service) handleReturnSequenceValues(ctx context.Context, req []byte) ([]byte, error) {
-	c, err := state.DecodeCommand(req)
-	if _, ok := c.(*state.ReturnSequenceValues); !ok || err != nil {
-		return nil, codec.ErrMalformed
-	}
-	_, err = s.propose(ctx, c)
 	return nil, err
 }
 

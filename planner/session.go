@@ -221,7 +221,8 @@ func (s *Session) refreshSettings() {
 	s.settings.Derive(sessionenv.CatalogNames{Names: &s.names}, &stmt.Settings{
 		Session: &s.functions, Actor: s.identity.Actor, Catalog: s.names.QueriedSource, TableRows: s.backend.sizes.Rows,
 		Memory: s.conn.Memory, Reserve: s.frame.Reserve, Values: &s.frame.ValueMemory, Disk: s.conn.Disk, TimeSlices: s.backend.cfg.TimeSlices,
-		Generated: s.sequences.Note, Sequences: &s.sequences, BuildProgress: s.conn.Activity.SetBuildProgress, Statement: s.startingStatement,
+		Generated: s.sequences.Note, Sequences: &s.sequences, SequenceRun: &s.sequences.Run,
+		BuildProgress: s.conn.Activity.SetBuildProgress, Statement: s.startingStatement,
 		WaitsAs: s.advisory.SetTransaction, JobProgress: s.conn.Activity.SetJobProgress, Jobs: s.backend.jobs,
 		Describe: s.describeForDelegate, Untracked: s.conn.Untracked, Counters: s.databaseCounters(), Metered: &s.metered,
 		Database: s.catalog.Database, Routines: &s.routines, Roles: &s.roles, OpenTransition: s.routines.OpenTransition, Owner: &s.owner,

@@ -48,6 +48,10 @@ func (s *Sequence) Parameter() string {
 	return ""
 }
 
+// AllowsDisorder reports whether the user has accepted that a later statement gets an earlier value. In PostgreSQL, CACHE has
+// that effect too.
+func (s *Sequence) AllowsDisorder() bool { return s.LocalToGroup || s.Cache > 1 }
+
 // NewSequence returns a sequence that counts from 1 to the maximum of type t.
 func NewSequence(t datum.Type) *Sequence {
 	return &Sequence{Type: t, Start: 1, Increment: 1, Min: 1, Max: MaxOf(t), Cache: 1, First: 1}

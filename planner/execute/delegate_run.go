@@ -53,6 +53,7 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	s.DelegatedCommit = in.commit
 	s.Generated = in.noteGenerated
 	s.Sequences = nil
+	s.SequenceRun = nil
 	s.Isolation = txn.Isolation(request.Isolation)
 	s.MaxStaleness = 0
 	s.Disk = nil

@@ -55,6 +55,9 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	}
 	e.init(ctx, p, params, settings, tx)
 	e.st.BeginRecording()
+	if !settings.Cursor && !settings.HasRowLimit { // otherwise the client may act between two rows
+		settings.SequenceRun.Begin(e.st.Stats)
+	}
 	if err := e.start(ctx); err != nil {
 		if e.committed {
 			err = errAfterExplainedWrite(ctx, err)
@@ -323,6 +326,7 @@ func (e *Execution) RowsRead() int64 { return e.st.Stats.RowsRead() }
 // Close ends the execution. It is idempotent.
 func (e *Execution) Close() {
 	e.unlockTables()
+	e.st.Settings.SequenceRun.End()
 	e.st.Close()
 	e.st.Meter.Charge(e.x.groupWork, e.RowsRead())
 }

@@ -55,8 +55,8 @@ func (x *Executor) AbortBuild(ctx context.Context, p *plan.Plan, settings *stmt.
 func (x *Executor) Begin(opts txn.Options) *txn.Transaction { return x.txns.Begin(opts) }
 
 // NextValue returns the next value of a sequence. tx is the session's transaction, or nil.
-func (x *Executor) NextValue(ctx context.Context, tx *txn.Transaction, s *stmt.Settings, sequence object.OID) (int64, error) {
-	values, err := x.txns.AllocateSequence(ctx, tx, s.LockTimeout, sequence, 1, s.OrderedSequences)
+func (x *Executor) NextValue(ctx context.Context, tx *txn.Transaction, s *stmt.Settings, sequence *catalog.Definition) (int64, error) {
+	values, err := x.txns.AllocateSequence(ctx, tx, s.LockTimeout, sequence.OID, 1, s.OrdersNextValues(sequence))
 	return values.First, err
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/bind"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/sessionenv"
 	"github.com/ssmr/ssmr/planner/txnblock"
@@ -26,6 +27,7 @@ type Sequences struct {
 	Names    *sessionenv.Names
 	Settings *sessionenv.Settings
 	Advisory *AdvisoryLocks
+	Run      stmt.SequenceRun
 
 	statementTxn *txn.Transaction // see SetStatementTxn
 	values       sessionenv.SequenceValues
@@ -117,7 +119,7 @@ func (sq *Sequences) Call(function, name string) (int64, error) {
 		if err := sq.checkWritable(function, seq); err != nil {
 			return 0, err
 		}
-		v, err := sq.Executor.NextValue(sq.Frame.Ctx, sq.lockingTxn(), sq.Settings.Derived.Execution, seq.OID)
+		v, err := sq.Executor.NextValue(sq.Frame.Ctx, sq.lockingTxn(), sq.Settings.Derived.Execution, seq)
 		if err != nil {
 			return 0, err
 		}

@@ -148,7 +148,7 @@ var byKey = index([]Setting{
 	{Name: "ssmr.hint", Description: "Sets a text that is passed to placement policies."},
 	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, Description: "Sets the maximum age of the data that a stale read may return."},
 	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, Description: "Sets the maximum number of objects that MOVE moves per second; 0 means no limit."},
-	{Name: "ssmr.ordered_sequences", kind: boolSetting, Boot: "off", Description: "Makes sequence values increase across nodes, at the cost of a write to the oracle for each allocation."},
+	{Name: "ssmr.ordered_sequences", kind: boolSetting, Boot: "off", Description: "Takes every sequence value from the oracle, also in bulk statements and despite CACHE."},
 	{Name: "ssmr.read_consistency", kind: enumSetting, Boot: "strong", options: []string{"strong", "stale"}, Description: "Whether reads are linearizable or may be answered by any replica."},
 	{Name: catalog.SchemaPlacementSetting, Description: "Makes each new schema one placement group, with this placement policy or list of options."},
 	{Name: "ssmr.show_placement", kind: boolSetting, Boot: "on", Description: "Includes placement in the options of tables; turn it off for a dump that will be restored into PostgreSQL."},

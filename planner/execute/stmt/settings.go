@@ -46,9 +46,10 @@ type Settings struct {
 	OpenTransition func(name string) (routine.Rows, error)
 	// MaxStaleness, if positive, lets replicas serve reads from a state that is at most this old.
 	MaxStaleness time.Duration
-	// OrderedSequences takes sequence values from the oracle instead of the node's blocks, so that they increase
-	// across nodes.
+	// OrderedSequences takes every sequence value from the oracle, and none from the node's blocks.
 	OrderedSequences bool
+	// SequenceRun belongs to the session. It may be nil.
+	SequenceRun *SequenceRun
 	// WorkMem limits the bytes that each sort, join, DISTINCT or aggregation may use. 0 means 64 MiB.
 	WorkMem int64
 	// Disk receives the data that exceeds WorkMem. If it is nil, exceeding WorkMem is an error.

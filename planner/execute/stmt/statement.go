@@ -236,7 +236,8 @@ func (st *Statement) NextValues(ctx context.Context, sequence object.OID, n int)
 	if st.Settings.IsDelegated() {
 		return catalog.SequenceBlock{}, delegation.ErrUnsuitable
 	}
-	return st.txns.AllocateSequence(ctx, st.Tx, st.Settings.LockTimeout, sequence, n, st.Settings.OrderedSequences)
+	ordered := st.Settings.OrdersNextValues(st.Catalog().Definitions.Get(sequence))
+	return st.txns.AllocateSequence(ctx, st.Tx, st.Settings.LockTimeout, sequence, n, ordered)
 }
 
 // Locality returns the locality of the statement's transaction, or of the statement if it has no transaction.

@@ -62,13 +62,6 @@ func installWiki(t *testing.T, db database) *wiki {
 	contains(t, w.script(0, "install.php", "--dbtype=postgres", "--dbserver="+db.Host, fmt.Sprint("--dbport=", db.Port), "--installdbuser="+db.User,
 		"--dbname=wiki", "--dbuser=wiki", "--dbpass="+wikiPassword, "--confpath="+w.dir, "--scriptpath=", "--skins=Vector", "--pass="+wikiPassword,
 		"Wiki", "Admin"), "successfully installed")
-	// MediaWiki assumes that a later revision has a higher id.
-	conn, err := pgx.ConnectConfig(harness.StepContext(t), db.ConnConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = conn.Close(harness.StepContext(t)) }()
-	harness.MustExec(t, conn, "ALTER DATABASE wiki SET ssmr.ordered_sequences = on")
 	file := filepath.Join(w.dir, "LocalSettings.php")
 	settings, err := os.ReadFile(file)
 	if err != nil {
