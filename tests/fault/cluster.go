@@ -29,7 +29,8 @@ type testCluster struct {
 	partitions        atomic.Int64 // number of partitions that are known to exist
 
 	network   network
-	roundTrip time.Duration // between nodes, if no failure is injected
+	schedule  *interleave.Schedule // nil unless goroutines pause
+	roundTrip time.Duration        // between nodes, if no failure is injected
 	log       *history
 	verdict   *verdict
 	losses    lockLossChecker
@@ -87,7 +88,7 @@ type clusterConfig struct {
 
 // newTestCluster starts a cluster and waits until it is ready.
 func newTestCluster(r harness.Reporter, cfg clusterConfig, log *history, v *verdict, logf func(string, ...any)) *testCluster {
-	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks, roundTrip: cfg.roundTrip}
+	s := &testCluster{log: log, verdict: v, logf: logf, hooks: cfg.hooks, clocks: cfg.clocks, roundTrip: cfg.roundTrip, schedule: cfg.schedule}
 	cfg.settings = append([]string{harness.Hash}, cfg.settings...) // the settings may override it
 	var cluster *harness.Cluster
 	if cfg.virtual != nil {
@@ -203,7 +204,7 @@ func (n *node) ensureServing() {
 	if n.leaving.Load() && !n.alive() {
 		n.start()
 	}
-	for deadline := time.Now().Add(readyLimit); !n.leaving.Load(); {
+	for began := time.Now(); !n.leaving.Load(); {
 		if !n.alive() {
 			n.start()
 		}
@@ -217,7 +218,11 @@ func (n *node) ensureServing() {
 		if n.serves() || n.cluster.unavailable {
 			break
 		}
-		if time.Now().After(deadline) {
+		// Raft elects no leader while each write of a vote outlasts the election timeout, and long pauses can have that effect.
+		if s := n.cluster.schedule; s != nil && time.Since(began) > readyLimit/3 {
+			s.Stop()
+		}
+		if time.Since(began) > readyLimit {
 			n.cluster.verdict.add(violation{where: n.Name, what: fmt.Sprintf("the node did not serve queries again within %s", readyLimit), text: n.Log(25)})
 			n.cluster.unavailable = true
 			break
