@@ -64,9 +64,8 @@ type Table struct {
 	Rewrites uint32 `json:"rewrites,omitempty"`
 	// Spread is set if the server has chosen the table's placement, and no user has changed it since.
 	Spread AutoSpread `json:"spread,omitzero"`
-	// FormerGroups names the placement groups that the table has left, or those of the table that it was copied from. Its rows
-	// probably still belong to single tenants. It needs format.FormerGroups.
-	FormerGroups string `json:"former_groups,omitempty"`
+	// Shared is set by the option tenant = 'shared'. It needs format.SharedTables. See IsDeclaredShared.
+	Shared bool `json:"shared,omitempty"`
 	// Shadow marks the hidden copy that an online rewrite is building. It does not keep the objects that it uses from being dropped.
 	Shadow bool `json:"shadow,omitempty"`
 	// Database tells partitions, which know no schemas, whose resources the table uses. It is a result of DatabaseOrInitial, or 0 if

@@ -176,8 +176,8 @@ var StableCopyMarkers = Feature{14}
 // OrderedSchemaJobs makes the oracle delay a change that concerns the same objects or placement group name as an unpublished job.
 var OrderedSchemaJobs = Feature{14}
 
-// FormerGroups adds catalog.Table.FormerGroups.
-var FormerGroups = Feature{14}
+// SharedTables adds catalog.Table.Shared.
+var SharedTables = Feature{14}
 
 // AllAccents adds catalog.Definition.AllAccents, and the variants of the functions of unaccent that it selects.
 var AllAccents = Feature{14}

@@ -112,8 +112,12 @@ func (x *excerpt) addPart(of object.OID, stored *catalog.Table) *excerptPart {
 	return x.parts[of]
 }
 
-// includeReferences adds the parts that a database of its own needs: the referenced tables, and the copied indexes.
+// includeReferences adds the parts that a database of its own needs: the referenced tables, and the copied indexes. It fails
+// if that database could lack rows of the tenant.
 func (x *excerpt) includeReferences() error {
+	if err := x.group.checkUnplacedTables(); err != nil {
+		return err
+	}
 	img := x.group.img
 	for todo := slices.Clone(x.group.tables); len(todo) > 0; todo = todo[1:] {
 		t := todo[0]

@@ -37,11 +37,9 @@ type rowSecurityBinder struct {
 	dependsOnOwner   bool
 	filterSubqueries map[*logical.Table]subqueryRange // see noteSubqueries
 
-	// byName and byLastWord list the database's tables under the singulars of their names. See parentsByName.
-	byName, byLastWord map[string][]object.OID
-
 	tenantGroupsName string                  // the result of tenantGroups
 	hasTenants       map[*catalog.Table]bool // the results of relativesHaveTenants, by the root of the tree
+	sharedViews      map[*catalog.View]bool  // the results of readsOnlySharedTables
 	tenant           *plan.Tenant            // set once the statement has used a table with a tenant's key
 }
 

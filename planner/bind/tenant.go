@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/lib/inflect"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -46,7 +46,63 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 		return nil, err
 	}
 	b.tenant = &plan.Tenant{Groups: groups, Key: key}
-	return expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
+	cond, err := expr.NewOperator("=", expr.NewColumn(t.PrimaryKey[0], c.Type, c.Name), key)
+	if err != nil {
+		return nil, err
+	}
+	return b.hideHandedOverRows(t, cond, key)
+}
+
+// hideHandedOverRows restricts the tenant condition of t. A row whose followed key is NULL stays in its placement group, even if
+// another of its keys is changed to name a different tenant. It must then be invisible to the old one.
+func (b *rowSecurityBinder) hideHandedOverRows(t *catalog.Table, cond, key expr.Expr) (expr.Expr, error) {
+	followed := t.FollowedKey()
+	if followed == nil {
+		return cond, nil
+	}
+	column := func(i int) expr.Expr { return expr.NewColumn(i, t.Columns[i].Type, t.Columns[i].Name) }
+	for _, owner := range b.otherTenantColumns(t, followed) {
+		unset, err := expr.NewIsNull(column(owner), false)
+		if err != nil {
+			return nil, err
+		}
+		same, err := expr.NewOperator("=", column(owner), key)
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range followed.Columns {
+			if t.Columns[c].NotNull {
+				continue
+			}
+			hasParent, err := expr.NewIsNull(column(c), true)
+			if err != nil {
+				return nil, err
+			}
+			visible, err := expr.NewOr(hasParent, unset, same)
+			if err != nil {
+				return nil, err
+			}
+			if cond, err = expr.NewAnd(cond, visible); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return cond, nil
+}
+
+// otherTenantColumns returns the columns of t that reference a tenant's key through a foreign key other than the followed one.
+func (b *rowSecurityBinder) otherTenantColumns(t *catalog.Table, followed *catalog.ForeignKey) (columns []int) {
+	for i := range t.ForeignKeys {
+		k := &t.ForeignKeys[i]
+		parent := b.config.Catalog.TableByOID(k.Parent)
+		if k.OID == followed.OID || parent == nil || groupsName(parent) != groupsName(t) {
+			continue
+		}
+		if at := slices.Index(k.ParentColumns, parent.PrimaryKey[0]); at >= 0 {
+			columns = append(columns, k.Columns[at])
+		}
+	}
+	return columns
 }
 
 // tenantKeyText returns the expression for the session's key. An empty key becomes NULL, so that it matches no tenant.
@@ -65,7 +121,7 @@ func castTenantKey(text expr.Expr, t *catalog.Table) (expr.Expr, error) {
 
 // TenantGroup returns the placement group to which a session is confined. key is the value of plan.TenantSetting. The result is
 // empty if the settings name no placement group, in which case the session cannot use the tenants' tables either.
-func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, format *datum.Format) object.ID {
+func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, f *datum.Format) object.ID {
 	b := rowSecurityBinder{config: &Config{Catalog: snap, Tenant: scope}}
 	groups, err := b.tenantGroups()
 	if err != nil || key == "" {
@@ -79,19 +135,19 @@ func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, for
 				return object.NewID(id, nil)
 			}
 		case g.Placement.Group.Columns == 1:
-			return groupWithKey(g, key, format)
+			return groupWithKey(g, key, f)
 		}
 	}
 	return ""
 }
 
 // groupWithKey returns the placement group of t whose key has the given text, or "" if the text is invalid.
-func groupWithKey(t *catalog.Table, key string, format *datum.Format) object.ID {
+func groupWithKey(t *catalog.Table, key string, f *datum.Format) object.ID {
 	x, err := castTenantKey(expr.NewConst(datum.NewText(key), datum.Text), t)
 	if err != nil {
 		return ""
 	}
-	value, err := x.Eval(&expr.Env{Env: sqlfn.Env{Format: format}})
+	value, err := x.Eval(&expr.Env{Env: sqlfn.Env{Format: f}})
 	if err != nil {
 		return ""
 	}
@@ -185,89 +241,63 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 	return list[0], nil
 }
 
-// checkShared fails if t is outside the tenants' placement groups, but has rows that belong to single tenants. That is the case after
-// a migration has added the table or dropped its followed key.
+// checkShared fails unless all tenants share t, which is outside their placement groups. A table that nobody has declared shared
+// may have the rows of single tenants, as after a migration has added it or dropped its followed key.
 func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
-	if t.Placement.AwaitedKey == "" && !b.reachesTenants(t, groups, make(map[object.OID]bool)) {
+	if t.Placement.AwaitedKey == "" && b.isShared(t, groups) {
 		return nil
 	}
 	failure := pgerror.New(pgerror.ObjectNotInPrerequisiteState, "cannot confine relation %q to a tenant", t.Name).
-		WithDetail("Its rows depend on tenants, but are not in placement groups %q.", groups)
+		WithDetail("Its rows may belong to tenants, but are not in placement groups %q.", groups)
 	if t.View != nil {
 		return failure.WithHint("Query its tables instead, or use RESET %s.", plan.TenantSetting)
 	}
 	if b.relativesHaveTenants(t, groups) {
 		return failure.WithHint("Give the table the option %q or %q, like the other tables of its hierarchy.", catalog.GroupOption, catalog.FollowOption)
 	}
-	return failure.WithHint("Use APPLY PLACEMENT ADVICE FOR with the tenant table. If all tenants may see the rows, set the option placement to 'auto'.")
+	place := "Use APPLY PLACEMENT ADVICE FOR with the tenant table."
+	if groups == catalog.SchemaColumn {
+		place = "If its schema is a tenant, use ALTER SCHEMA ... SET (placement = 'hash')."
+	}
+	return failure.WithHint("%s If all tenants may see the rows, use ALTER TABLE %s SET (tenant = 'shared').", place, expr.QuoteIdent(t.Name))
 }
 
-// reachesTenants reports whether foreign keys, the names of columns, the table's origin or the queries of views lead from t into the
-// tenants' placement groups. They do not lead through a table whose placement a user has chosen. A function of a view may read any table.
-func (b *rowSecurityBinder) reachesTenants(t *catalog.Table, groups string, seen map[object.OID]bool) bool {
-	if t == nil || seen[t.OID] {
-		return false
-	}
-	seen[t.OID] = true
-	p, snap := &t.Placement, b.config.Catalog
-	reaches := func(table object.OID) bool { return b.reachesTenants(snap.TableByOID(table), groups, seen) }
-	hasDefaultPolicy := p.IsAuto() || p.Policy == catalog.HashPolicy && !p.Replicated
-	switch {
-	case groupsName(t) == groups || p.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups):
-		return true
-	case t.View != nil:
-		readsTenants := func(n catalog.ReferencedTable) bool {
-			read := snap.TableByOID(n.Table)
-			return reaches(n.Table) || read != nil && slices.ContainsFunc(snap.Descendants(read), func(sub *catalog.Table) bool { return reaches(sub.OID) })
-		}
-		return slices.ContainsFunc(t.View.Names, readsTenants) || slices.ContainsFunc(t.View.Uses, b.mayReadTables)
-	case t.Spread.Reason == "" && (t.Grouped() || p.OverridesDefault || !hasDefaultPolicy):
-		return false
-	}
-	isTenantColumn := func(c catalog.Column) bool {
-		return groups != catalog.SchemaColumn && inflect.NamesKeyOf(c.Name, groups)
-	}
-	if slices.ContainsFunc(t.Columns, isTenantColumn) || slices.ContainsFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return reaches(k.Parent) }) {
-		return true
-	}
-	return !snap.Temporary(t) && (t.FormerGroups == groups || slices.ContainsFunc(b.parentsByName(t), reaches))
-}
-
-// parentsByName returns the tables after which columns of t are named, as invoice_id is after invoices. It omits the columns
-// that have a foreign key. A prefix of a table's name is ignored only if no table has the plain name.
-func (b *rowSecurityBinder) parentsByName(t *catalog.Table) (parents []object.OID) {
-	for i := range t.Columns {
-		stem, isKey := strings.CutSuffix(inflect.Fold(t.Columns[i].Name), "id")
-		isDeclared := func(k catalog.ForeignKey) bool { return slices.Contains(k.Columns, i) }
-		if !isKey || stem == "" || t.Columns[i].Hidden || slices.ContainsFunc(t.ForeignKeys, isDeclared) {
-			continue
-		}
-		if b.byName == nil {
-			b.indexTableNames()
-		}
-		named := b.byName[stem]
-		if named == nil {
-			named = b.byLastWord[stem]
-		}
-		parents = append(parents, named...)
-	}
-	return parents
-}
-
-func (b *rowSecurityBinder) indexTableNames() {
+// isShared reports whether the rows of a table or a view belong to no tenant.
+func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 	snap := b.config.Catalog
-	b.byName, b.byLastWord = make(map[string][]object.OID), make(map[string][]object.OID)
-	for t := range snap.Tables.Values() {
-		if t.View != nil || !isPermanentIn(snap, t) {
-			continue
-		}
-		for _, name := range inflect.Singulars(t.Name) {
-			b.byName[name] = append(b.byName[name], t.OID)
-		}
-		for _, name := range inflect.Singulars(inflect.LastWord(t.Name)) {
-			b.byLastWord[name] = append(b.byLastWord[name], t.OID)
-		}
+	hasTenants := func(t *catalog.Table) bool {
+		return groupsName(t) == groups || t.Placement.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups)
 	}
+	switch {
+	case hasTenants(t):
+		return false
+	case t.View != nil:
+		return t.Shared || b.readsOnlySharedTables(t.View, groups)
+	case slices.ContainsFunc(snap.Lineage(t), (*catalog.Table).IsDeclaredShared):
+		return true
+	case snap.Temporary(t), !snap.Cluster.Has(format.SharedTables): // the declaration would be useless or impossible
+		return !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
+	}
+	return false
+}
+
+// readsOnlySharedTables is isShared for the query of a view. A function in it may read any table.
+func (b *rowSecurityBinder) readsOnlySharedTables(v *catalog.View, groups string) bool {
+	snap := b.config.Catalog
+	if b.sharedViews == nil {
+		b.sharedViews = make(map[*catalog.View]bool)
+	}
+	if shared, known := b.sharedViews[v]; known {
+		return shared
+	}
+	b.sharedViews[v] = false // views can form a cycle
+	mayHaveTenants := func(t *catalog.Table) bool { return !b.isShared(t, groups) }
+	readsTenants := func(n catalog.ReferencedTable) bool {
+		read := snap.TableByOID(n.Table)
+		return read != nil && (mayHaveTenants(read) || slices.ContainsFunc(snap.Descendants(read), mayHaveTenants))
+	}
+	b.sharedViews[v] = !slices.ContainsFunc(v.Names, readsTenants) && !slices.ContainsFunc(v.Uses, b.mayReadTables)
+	return b.sharedViews[v]
 }
 
 // relativesHaveTenants reports whether t has the same kind of rows as a table in the tenants' placement groups. That holds for all

@@ -529,7 +529,7 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		return err
 	}
 	old := a.table.Placement
-	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules, defaultPolicy: a.binder.defaultPolicy()}
+	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules, shared: a.table.Shared, defaultPolicy: a.binder.defaultPolicy()}
 	if c := a.regionColumn(); c >= 0 && !a.table.Follows() {
 		o.regionColumn = a.table.Columns[c].Name
 	}
@@ -538,6 +538,9 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		change = o.reset
 	}
 	if err := change(x.Options); err != nil {
+		return err
+	}
+	if err := a.binder.setShared(a.table, &o); err != nil {
 		return err
 	}
 	column, err := findRegionColumn(a.table, o.regionColumn)

@@ -17,7 +17,6 @@ func (d *tableBuilder) applyLike(l *ast.LikeTable) error {
 	if err != nil {
 		return err
 	}
-	d.binder.noteFormerGroups(d.table, from)
 	to := make(map[int]int, len(from.Columns))
 	width := len(d.table.Columns)
 	for i := range from.Columns {

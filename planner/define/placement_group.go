@@ -214,7 +214,6 @@ func (a *tableAlterer) ungroup() {
 	if t.Placement.Group.Columns == 0 {
 		return
 	}
-	a.binder.noteFormerGroups(t, t)
 	t.Placement.Group = catalog.PlacementGroup{}
 	if last := t.PrimaryKey[len(t.PrimaryKey)-1]; t.Columns[last].Hidden {
 		t.PrimaryKey, t.KeyName = []int{last}, makeObjectName(t.Name, "", "pkey")

@@ -137,9 +137,6 @@ func (b *binder) createTableAs(ctx context.Context, s *ast.CreateTableAs) (*plan
 			return nil, err
 		}
 	}
-	for i := 0; i < len(columns) && t.View == nil; i++ {
-		b.noteFormerGroups(t, b.Config.Catalog.TableByOID(object.OID(columns[i].Table)))
-	}
 	b.Privileges.RequireSchema(t.Schema, privilege.Create)
 	p.Root, err = b.relationFromQuery(ctx, t, columns, s.Options)
 	return p, err

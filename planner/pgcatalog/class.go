@@ -96,16 +96,28 @@ func (r *rowEmitter) tableClass(c *classRow) {
 	r.set("relforcerowsecurity", datum.NewBool(c.table.Security.Forced))
 	r.set("relacl", r.acl(r.Entry(c.table.OID, catalog.TableClass).ACL))
 	if r.shownPlacements() != NoPlacements {
-		r.set("reloptions", r.placementOptions(c.table))
+		r.set("reloptions", r.tableOptions(c.table))
 		r.set("reltablespace", integer(r.tablespaceOf(c.table)))
 	}
 }
 
-// placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
-// NULL if the table has the default placement, or that of its schema.
-func (s *Source) placementOptions(t *catalog.Table) datum.Datum {
-	if t.InSchemaGroup() || s.hidesSpread(t) {
+// tableOptions returns the value of reloptions for a table.
+func (s *Source) tableOptions(t *catalog.Table) datum.Datum {
+	options := s.placementOptions(t)
+	if t.Shared {
+		options = append(options, text(catalog.TenantOption+"="+catalog.TenantShared))
+	}
+	if options == nil {
 		return datum.Null
+	}
+	return datum.NewArray(datum.Text, options)
+}
+
+// placementOptions returns a table's placement options as they are written in CREATE TABLE ... WITH. It returns
+// nil if the table has the default placement, or that of its schema.
+func (s *Source) placementOptions(t *catalog.Table) []datum.Datum {
+	if t.InSchemaGroup() || s.hidesSpread(t) {
+		return nil
 	}
 	options := make(map[string]string)
 	maps.Copy(options, t.PlacementOptions())
@@ -116,7 +128,7 @@ func (s *Source) placementOptions(t *catalog.Table) datum.Datum {
 		options["require_column"] = t.Columns[c].Name
 	}
 	if p := &t.Placement; (p.Policy == catalog.HashPolicy || p.IsAuto()) && !p.OverridesDefault && len(options) == 0 {
-		return datum.Null
+		return nil
 	}
 	var list []datum.Datum
 	if t.FollowOptionValue() == "" {
@@ -125,7 +137,7 @@ func (s *Source) placementOptions(t *catalog.Table) datum.Datum {
 	for _, name := range sortedKeys(options) {
 		list = append(list, text(name+"="+options[name]))
 	}
-	return datum.NewArray(datum.Text, list)
+	return list
 }
 
 // hidesSpread reports whether the placement of t is omitted because the server has chosen it. A dump is then the same as before.

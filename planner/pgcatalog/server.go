@@ -155,7 +155,7 @@ func (s *Source) tablespaceOf(t *catalog.Table) object.OID {
 	if t == nil || t.IsView() || shown == NoPlacements {
 		return 0
 	}
-	if options := s.placementOptions(t); !options.IsNull() {
+	if s.placementOptions(t) != nil {
 		return t.OID
 	}
 	switch {

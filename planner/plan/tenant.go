@@ -1,8 +1,11 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -65,4 +68,31 @@ func CheckTenant(t *catalog.Table, tenant datum.Datum, group []datum.Datum) erro
 
 func errOtherTenant(t *catalog.Table) *pgerror.Error {
 	return pgerror.New(pgerror.InsufficientPrivilege, "new row violates row-level security policy %q for table %q", TenantSetting, t.Name)
+}
+
+// ReferencesTenants reports whether foreign keys or a column such as tenant_id lead from t to the tables that isTenants accepts. They
+// do not lead through a table that is declared shared. groups names the tenants' placement groups, and table looks up a table.
+func ReferencesTenants(t *catalog.Table, groups string, isTenants func(*catalog.Table) bool, table func(object.OID) *catalog.Table) bool {
+	isTenantColumn := func(c catalog.Column) bool {
+		return groups != catalog.SchemaColumn && !c.Dropped && inflect.NamesKeyOf(c.Name, groups)
+	}
+	seen := map[object.OID]bool{t.OID: true}
+	for todo := []*catalog.Table{t}; len(todo) > 0; todo = todo[1:] {
+		switch t := todo[0]; {
+		case t == nil:
+		case isTenants(t):
+			return true
+		case t.IsDeclaredShared():
+		case slices.ContainsFunc(t.Columns, isTenantColumn):
+			return true
+		default:
+			for i := range t.ForeignKeys {
+				if parent := t.ForeignKeys[i].Parent; !seen[parent] {
+					seen[parent] = true
+					todo = append(todo, table(parent))
+				}
+			}
+		}
+	}
+	return false
 }

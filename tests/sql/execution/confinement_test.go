@@ -14,7 +14,7 @@ import (
 // the other tables follow.
 const trackerSchema = `
 CREATE TABLE tenant (id bigint PRIMARY KEY, name text);
-CREATE TABLE country (code text PRIMARY KEY);
+CREATE TABLE country (code text PRIMARY KEY) WITH (tenant = 'shared');
 CREATE TABLE label (id bigint PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant, name text, UNIQUE (tenant_id, name));
 CREATE TABLE task (id bigint PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant, title text, blocker bigint REFERENCES task);
 CREATE TABLE comment (id bigint PRIMARY KEY, task_id bigint REFERENCES task, body text);
@@ -236,6 +236,8 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 		confined.want("SELECT count(*) FROM codes", "2")
 		confined.want("REFRESH MATERIALIZED VIEW totals", "42501")
 		s.exec("ALTER TABLE file SET (placement = 'auto')")
+		confined.want("SELECT count(*) FROM chunk", "55000")
+		s.exec("ALTER TABLE chunk SET (tenant = 'shared')")
 		confined.want("SELECT count(*) FROM file, chunk", "0")
 
 		s.exec("CREATE TABLE room (name varchar(1) PRIMARY KEY) WITH ('placement.group' = 'name'); INSERT INTO room VALUES ('a'), ('b')")
@@ -253,7 +255,7 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 	})
 }
 
-// TestConfinementFailsWithoutForeignKey covers the tables that only their names or their origin tie to the tenants.
+// TestConfinementFailsWithoutForeignKey covers the tables that no foreign key ties to the tenants, or whose storage a user has chosen.
 func TestConfinementFailsWithoutForeignKey(t *testing.T) {
 	testcluster.Run(t, func(t *testing.T) {
 		s := startNode(t)
@@ -264,22 +266,79 @@ func TestConfinementFailsWithoutForeignKey(t *testing.T) {
 			ALTER TABLE memos ADD CONSTRAINT owned FOREIGN KEY (owner) REFERENCES invoices`)
 		s.exec("APPLY PLACEMENT ADVICE FOR accounts")
 		s.exec(`CREATE TABLE items (invoice_id int); CREATE TABLE parts ("itemId" int); CREATE TABLE notes_new (LIKE notes INCLUDING ALL);
-			CREATE TABLE notes_old AS TABLE notes; CREATE TABLE notes_older (LIKE notes_old)`)
+			CREATE TABLE notes_old AS TABLE notes; CREATE TABLE notes_older (LIKE notes_old);
+			CREATE TABLE sums AS SELECT sum(id) FROM notes; CREATE TABLE events (subject_type text, subject int);
+			CREATE TABLE visits (id int PRIMARY KEY, account int NOT NULL REFERENCES accounts) WITH (placement = 'hash')`)
 		s.exec("ALTER TABLE memos DROP CONSTRAINT owned")
 		s.exec("ALTER TABLE memos RESET ('placement.follow')")
 		confined := s.another()
 		confined.exec("SET ssmr.tenant = '7'")
-		unplaced := []string{"parts", "items", "notes_new", "notes_old", "notes_older", "memos"}
+		unplaced := []string{"parts", "items", "notes_new", "notes_old", "notes_older", "memos", "sums", "events", "visits", "synonyms"}
 		for _, table := range unplaced {
 			confined.want("SELECT count(*) FROM "+table, "55000")
 		}
-		confined.want("SELECT count(*) FROM tags, synonyms", "0")
+		confined.want("SELECT count(*) FROM tags", "0") // the advice has made it a reference table
 		confined.exec("CREATE TEMP TABLE draft (LIKE notes, invoice_id int)")
 		confined.want("SELECT count(*) FROM draft", "0")
 		for _, table := range unplaced {
+			query := "SELECT count(*) < 2 FROM " + table
+			s.exec("ALTER TABLE " + table + " SET (tenant = 'shared')")
+			confined.want(query, "t")
+			s.exec("ALTER TABLE " + table + " RESET (tenant)")
+			confined.want(query, "55000")
 			s.exec("ALTER TABLE " + table + " SET (placement = 'auto')")
-			confined.want("SELECT count(*) FROM "+table, "0")
+			confined.want(query, "t")
 		}
+	})
+}
+
+func TestSharedTables(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startTracker(t, 3)
+		confined := s.another()
+		confined.exec("SET ssmr.tenant = '7'")
+		s.want("ALTER TABLE country SET (tenant = 'everyone')", "22023")
+		s.exec("ALTER TABLE country SET (placement = 'hash'); ALTER TABLE country ALTER code TYPE varchar(2)")
+		s.want("SELECT reloptions FROM pg_class WHERE relname = 'country'", "{placement=hash,tenant=shared}")
+		confined.want("SELECT count(*) FROM country", "2")
+
+		s.exec("CREATE TABLE copy (LIKE country INCLUDING ALL)")
+		confined.want("TABLE copy", "55000")
+
+		s.exec(`CREATE TABLE rate (day int) PARTITION BY RANGE (day) WITH (tenant = 'shared');
+			CREATE TABLE rate_1 PARTITION OF rate DEFAULT; INSERT INTO rate VALUES (1)`)
+		confined.want("TABLE rate", "1")
+
+		s.exec("CREATE TABLE news (id int PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant) WITH (tenant = 'shared'); INSERT INTO news VALUES (1, 8)")
+		s.exec("APPLY PLACEMENT ADVICE FOR tenant")
+		confined.want("SELECT id FROM news", "1")
+	})
+}
+
+func TestNewSchemaIsNotShared(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec("CREATE SCHEMA acme; CREATE TABLE acme.note (id int PRIMARY KEY)")
+		s.exec("ALTER SCHEMA acme SET (placement = 'hash')")
+		s.exec("CREATE SCHEMA zenith; CREATE TABLE zenith.note (id int PRIMARY KEY); INSERT INTO zenith.note VALUES (1)")
+		s.exec("SET ssmr.tenant = 'acme'")
+		s.want("TABLE zenith.note", "55000")
+		s.want("DELETE FROM zenith.note", "55000")
+	})
+}
+
+// A row without a parent stays in its placement group when it is given to another tenant.
+func TestHandedOverRowIsInvisible(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startTracker(t, 3)
+		s.exec(`CREATE TABLE note (id int PRIMARY KEY, task_id bigint REFERENCES task, owner int REFERENCES tenant)
+			WITH ('placement.follow' = 'note_task_id_fkey')`)
+		confined := s.another()
+		confined.exec("SET ssmr.tenant = '7'; INSERT INTO note VALUES (1, NULL, 7), (2, NULL, 7), (3, NULL, NULL), (4, 70, 8)")
+		s.exec("UPDATE note SET owner = 8 WHERE id = 2")
+		confined.want("SELECT id FROM note ORDER BY id", "1,3,4")
+		confined.want("DELETE FROM note WHERE id = 2 RETURNING id", "")
+		confined.want("INSERT INTO note VALUES (2) ON CONFLICT (id) DO UPDATE SET owner = 7", "42501")
 	})
 }
 

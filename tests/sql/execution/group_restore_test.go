@@ -28,7 +28,7 @@ const firmTables = `
 		blocker int REFERENCES task ON DELETE SET NULL, size int GENERATED ALWAYS AS (length(title)) STORED)
 		WITH ('placement.follow' = 'task_project_fkey');
 	CREATE TABLE note (firm bigint NOT NULL, body text) WITH ('placement.group' = 'firm', 'placement.group_name' = 'firm');
-	CREATE TABLE mention (task int REFERENCES task ON DELETE CASCADE);
+	CREATE TABLE mention (task int REFERENCES task ON DELETE CASCADE) WITH (tenant = 'shared');
 	CREATE INDEX ON task (lower(title));
 	INSERT INTO country VALUES ('de'), ('fr'), ('it');
 	INSERT INTO person VALUES (1, NULL, 'de'), (2, 1, NULL), (3, 2, 'fr'), (4, NULL, 'it'), (5, NULL, NULL);
@@ -532,4 +532,25 @@ func testGroupWithParentlessRows(t *testing.T) {
 	f.exec(backupSQL(2))
 	f.exec(f.restoreSQL(2))
 	f.want("SELECT array_agg(id ORDER BY id)::text FROM doc", "{1,2,3,4,5,6}")
+}
+
+func TestGroupWithUnplacedTables(t *testing.T) { testcluster.Run(t, testGroupWithUnplacedTables) }
+
+func testGroupWithUnplacedTables(t *testing.T) {
+	f := startFirms(t)
+	backupSQL := fmt.Sprintf("BACKUP GROUP firm WHERE id = 1 TO 'file://%s'", t.TempDir())
+	for _, definition := range []string{
+		"(project int REFERENCES project)",
+		"(project int REFERENCES project) WITH (placement = 'hash')",
+		"(firm_id int)",
+		"(project int REFERENCES project) PARTITION BY LIST (project); CREATE TABLE doc_1 PARTITION OF doc DEFAULT",
+	} {
+		f.exec("CREATE TABLE doc " + definition)
+		f.wantError(backupSQL, "55000", "rows outside its placement group")
+		f.exec("BACKUP TO " + f.url)
+		f.wantError("RESTORE GROUP firm WHERE id = 1 AS copy FROM "+f.url, "55000", "rows outside its placement group")
+		f.exec("ALTER TABLE doc SET (tenant = 'shared')")
+		f.exec(backupSQL)
+		f.exec("DROP TABLE doc")
+	}
 }
