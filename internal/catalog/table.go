@@ -64,7 +64,7 @@ type Table struct {
 	Rewrites uint32 `json:"rewrites,omitempty"`
 	// Spread is set if the server has chosen the table's placement, and no user has changed it since.
 	Spread AutoSpread `json:"spread,omitzero"`
-	// Shared is set by the option tenant = 'shared'. It needs format.SharedTables. See IsDeclaredShared.
+	// Shared is set by the option tenant = 'shared'. It needs format.SharedTables. See SharedByTenants.
 	Shared bool `json:"shared,omitempty"`
 	// Shadow marks the hidden copy that an online rewrite is building. It does not keep the objects that it uses from being dropped.
 	Shadow bool `json:"shadow,omitempty"`

@@ -1,17 +1,22 @@
 package catalog
 
+import "github.com/ssmr/ssmr/internal/object"
+
 // The table option by which a user declares that all tenants share the table's rows.
 const (
 	TenantOption = "tenant"
 	TenantShared = "shared"
 )
 
-// IsDeclaredShared reports whether a user has declared that the rows of t belong to no tenant. The caller must know that t is
-// outside the tenants' placement groups. Placement groups of another kind count as a declaration, unless the server has chosen them.
-func (t *Table) IsDeclaredShared() bool {
-	p := &t.Placement
-	if t.Shared || p.Replicated {
-		return true
+// SharedByTenants reports whether t, or a divided table above it, has the option tenant = 'shared'. table looks up a table.
+func (t *Table) SharedByTenants(table func(object.OID) *Table) bool {
+	for t != nil && !t.Shared && t.HasBound() {
+		t = table(t.Subtable.Parent)
 	}
-	return t.Spread.Reason == "" && p.AwaitedKey == "" && (t.Grouped() || p.IsAuto() && p.OverridesDefault)
+	return t != nil && t.Shared
+}
+
+// HasChosenGroups reports whether a user has put t into placement groups. Unless these are the tenants, all tenants share t.
+func (t *Table) HasChosenGroups() bool {
+	return t.Grouped() && t.Spread.Reason == "" && t.Placement.AwaitedKey == ""
 }

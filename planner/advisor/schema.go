@@ -249,7 +249,7 @@ func (t *table) changeable() bool {
 
 func (t *table) hasDefaultPlacement() bool {
 	p := &t.Placement
-	return !t.fixed && !t.Shared && t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts()
+	return !t.fixed && t.hasDefaultPolicy() && !t.Grouped() && !p.Replicated && p.AwaitedKey == "" && !t.Rules.Restricts()
 }
 
 // hasDefaultPolicy reports whether the policy is hash or auto. With either, new placement groups are placed by hash.

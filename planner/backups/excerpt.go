@@ -54,6 +54,7 @@ type excerptPart struct {
 	whole bool
 
 	otherParents       []otherParent
+	tenantColumns      []int
 	outgoing, incoming []*excerptLink
 	hasNewKeys         bool // excerpt.keys has grown for this table since its rows were last searched
 }
@@ -184,7 +185,7 @@ func (x *excerpt) addLinks(t *catalog.Table) error {
 
 // span returns a key range of the part's stored table that has all of its records.
 func (p *excerptPart) span() command.Span {
-	if p.whole || p.index != nil || p.otherParents != nil {
+	if p.whole || p.index != nil || p.mayHaveParentless() {
 		return command.TableSpan(p.stored.ID)
 	}
 	return p.inGroup

@@ -5,11 +5,13 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/scans"
+	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // A row whose followed key is NULL can be outside a placement group and still belong to its tenant, as a document does that is
@@ -22,13 +24,14 @@ type otherParent struct {
 	keys map[object.ID]bool
 }
 
-// findOtherParents sets otherParents in the parts of the group's tables.
+// findOtherParents sets otherParents and tenantColumns in the parts of the group's tables.
 func (x *excerpt) findOtherParents() error {
 	for _, t := range x.group.tables {
 		followed := t.FollowedKey()
 		if followed == nil || !slices.ContainsFunc(followed.Columns, func(c int) bool { return !t.Columns[c].NotNull }) {
 			continue
 		}
+		x.parts[t.OID].tenantColumns = tenantColumns(t)
 		for i := range t.ForeignKeys {
 			k := &t.ForeignKeys[i]
 			parent := x.parts[k.Parent]
@@ -45,11 +48,40 @@ func (x *excerpt) findOtherParents() error {
 	return nil
 }
 
-// noteIfParentless records the other parents of a row that is outside the group.
+// tenantColumns returns the columns of t that are named like tenant_id and can hold the key of its placement groups.
+func tenantColumns(t *catalog.Table) (columns []int) {
+	g, key := &t.Placement.Group, t.Columns[t.PrimaryKey[0]].Type
+	for i := range t.Columns {
+		c := &t.Columns[i]
+		if g.Columns == 1 && !c.Hidden && !c.Dropped && c.Type.Kind() == key.Kind() && inflect.NamesKeyOf(c.Name, g.Name) {
+			columns = append(columns, i)
+		}
+	}
+	return columns
+}
+
+// mayHaveParentless reports whether rows of the part's table can belong to the group's tenant although they are outside the group.
+func (p *excerptPart) mayHaveParentless() bool {
+	return p.otherParents != nil || p.tenantColumns != nil
+}
+
+// noteIfParentless records the other parents of a row that is outside the group. It fails if the row has the tenant's key.
 func (x *excerpt) noteIfParentless(ctx context.Context, part *excerptPart, row []datum.Datum) error {
 	change := constraint.RowChange{New: row}
-	if part.otherParents == nil || constraint.ReferenceOf(change, part.stored.FollowedKey()).Values != nil {
+	if !part.mayHaveParentless() || constraint.ReferenceOf(change, part.stored.FollowedKey()).Values != nil {
 		return nil
+	}
+	for _, c := range part.tenantColumns {
+		if row[c].IsNull() {
+			continue
+		}
+		group, err := plan.PlacementGroupID(part.stored, row[c:c+1])
+		if err != nil {
+			return err
+		}
+		if group == x.group.id {
+			return x.errParentless(part.stored, part.stored.Columns[c].Name)
+		}
 	}
 	for _, other := range part.otherParents {
 		value := constraint.ReferenceOf(change, other.Key)
@@ -90,7 +122,7 @@ func (x *excerpt) checkParentless(ctx context.Context) error {
 				x.settings.Values.Release()
 				key, err := referencedKey(other.ParentKeyResolver, row)
 				if err == nil && other.keys[key] {
-					return x.errParentless(t, other.Key)
+					return x.errParentless(t, other.Key.Name)
 				}
 				return err
 			})
@@ -102,9 +134,10 @@ func (x *excerpt) checkParentless(ctx context.Context) error {
 	return nil
 }
 
-func (x *excerpt) errParentless(t *catalog.Table, k *catalog.ForeignKey) error {
+// errParentless returns the error for a row of t that a key or a column ties to the tenant.
+func (x *excerpt) errParentless(t *catalog.Table, through string) error {
 	return pgerror.NotSupported("extracting a placement group that lacks some rows of its tenant").
 		WithDetail("Rows of table %s reference %s through %q, but are outside it because their followed key %q is NULL.",
-			x.group.img.tableName(t), x.group.label, k.Name, t.FollowedKey().Name).
+			x.group.img.tableName(t), x.group.label, through, t.FollowedKey().Name).
 		WithHint("Use a backup of the whole database with RESTORE DATABASE name AS new_name, or let the table follow a key that every row has.")
 }

@@ -15,7 +15,7 @@ func (g *group) checkUnplacedTables() error {
 	var unplaced []string
 	for _, t := range g.img.Tables {
 		holdsOtherRows := t.View == nil && t.Division == nil && !g.has(t) && !t.InSchemaGroup()
-		if holdsOtherRows && !g.hasSharedAncestor(t) && plan.ReferencesTenants(t, groups, g.has, g.img.table) {
+		if holdsOtherRows && plan.ReferencesTenants(t, groups, g.has, g.img.table) {
 			unplaced = append(unplaced, g.img.tableName(t))
 		}
 	}
@@ -26,14 +26,4 @@ func (g *group) checkUnplacedTables() error {
 		WithDetail("These tables refer to tenants, but are not placed with them: %s.", listNames(unplaced)).
 		WithHint("Place them, or give them the option tenant = 'shared', and take a new backup. " +
 			"Or use a backup of the whole database with RESTORE DATABASE name AS new_name.")
-}
-
-// hasSharedAncestor reports whether t is part of a divided table that is declared shared.
-func (g *group) hasSharedAncestor(t *catalog.Table) bool {
-	for t != nil && t.HasBound() {
-		if t = g.img.table(t.Subtable.Parent); t != nil && t.IsDeclaredShared() {
-			return true
-		}
-	}
-	return false
 }

@@ -26,7 +26,7 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 		return nil, nil
 	}
 	groups, err := b.tenantGroups()
-	if err != nil || t.Division != nil {
+	if err != nil || t.Division != nil || t.SharedByTenants(b.config.Catalog.TableByOID) {
 		return nil, err
 	}
 	if groupsName(t) != groups {
@@ -268,15 +268,20 @@ func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 	hasTenants := func(t *catalog.Table) bool {
 		return groupsName(t) == groups || t.Placement.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups)
 	}
+	p := &t.Placement
 	switch {
+	case t.SharedByTenants(snap.TableByOID):
+		return true
 	case hasTenants(t):
 		return false
 	case t.View != nil:
-		return t.Shared || b.readsOnlySharedTables(t.View, groups)
-	case slices.ContainsFunc(snap.Lineage(t), (*catalog.Table).IsDeclaredShared):
+		return b.readsOnlySharedTables(t.View, groups)
+	case t.HasChosenGroups():
 		return true
-	case snap.Temporary(t), !snap.Cluster.Has(format.SharedTables): // the declaration would be useless or impossible
+	case snap.Temporary(t):
 		return !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
+	case !snap.Cluster.Has(format.SharedTables): // no table can be declared shared yet
+		return p.Replicated || p.OverridesDefault || !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
 	}
 	return false
 }

@@ -519,6 +519,10 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 	if a.table.IsView() {
 		return a.setViewOptions(x)
 	}
+	x, err := a.alterTenantOption(x)
+	if x == nil {
+		return err
+	}
 	if a.table.InSchemaGroup() {
 		return a.binder.checkSchemaGroupOptions(a.table, x.Options)
 	}
@@ -529,7 +533,7 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		return err
 	}
 	old := a.table.Placement
-	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules, shared: a.table.Shared, defaultPolicy: a.binder.defaultPolicy()}
+	o := placementOptions{policy: old.Policy, options: a.table.PlacementOptions(), rules: a.table.Rules, defaultPolicy: a.binder.defaultPolicy()}
 	if c := a.regionColumn(); c >= 0 && !a.table.Follows() {
 		o.regionColumn = a.table.Columns[c].Name
 	}
@@ -538,9 +542,6 @@ func (a *tableAlterer) setOptions(x *ast.SetOptions) error {
 		change = o.reset
 	}
 	if err := change(x.Options); err != nil {
-		return err
-	}
-	if err := a.binder.setShared(a.table, &o); err != nil {
 		return err
 	}
 	column, err := findRegionColumn(a.table, o.regionColumn)

@@ -84,17 +84,21 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
-	if err := b.checkSchemaGroupOptions(d.table, s.Options); err != nil {
+	options, err := b.setTenantOption(d.table, s.Options)
+	if err != nil {
 		return nil, err
 	}
-	if _, follows, _ := followOption(s.Options); follows {
-		if err := checkFollowingOptions(d.table, s.Options); err != nil {
+	if err := b.checkSchemaGroupOptions(d.table, options); err != nil {
+		return nil, err
+	}
+	if _, follows, _ := followOption(options); follows {
+		if err := checkFollowingOptions(d.table, options); err != nil {
 			return nil, err
 		}
 	}
-	model := d.placementModel(parent, s.Options)
+	model := d.placementModel(parent, options)
 	o := d.inheritedPlacement(model)
-	if err := o.set(s.Options); err != nil {
+	if err := o.set(options); err != nil {
 		return nil, err
 	}
 	if err := d.prefixKeyWithGroup(o.options); err != nil {
@@ -114,7 +118,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 	if err := b.place(ctx, d.table, &o); err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(d.followAtCreation(s.Options), d.followLike(model)); err != nil {
+	if err := cmp.Or(d.followAtCreation(options), d.followLike(model)); err != nil {
 		return nil, err
 	}
 	if model != nil && model != parent { // if the server undoes the placement of the model, it must include this table

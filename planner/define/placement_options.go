@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 )
@@ -23,7 +22,6 @@ type placementOptions struct {
 	regionColumnReset bool
 	policyChanged     bool   // the placement policy or its options were changed
 	policyNamed       bool   // SET or WITH has named the placement policy
-	shared            bool   // see catalog.Table.Shared
 	defaultPolicy     string // the result of RESET (placement)
 }
 
@@ -65,11 +63,6 @@ func (p *placementOptions) set(list []ast.Option) error {
 		case o.Name == "placement":
 			p.policy, p.policyChanged, p.policyNamed = o.text, true, true
 		case isIgnoredStorageOption(o.Name), o.Name == catalog.FollowOption: // see setFollowOption
-		case o.Name == catalog.TenantOption:
-			if o.text != catalog.TenantShared {
-				return o.errInvalid("").WithHint("The only valid value is %q.", catalog.TenantShared)
-			}
-			p.shared = true
 		case o.Name == "oids": // obsolete PostgreSQL option
 			if on, err := o.bool(); err != nil || on {
 				return cmp.Or(err, error(pgerror.NotSupported("a table WITH OIDS").At(o.Position())))
@@ -142,8 +135,6 @@ func (p *placementOptions) reset(list []ast.Option) error {
 		case "placement":
 			p.policy, p.policyChanged = p.defaultPolicy, true
 			p.clearPolicyOptions()
-		case catalog.TenantOption:
-			p.shared = false
 		case "require":
 			p.rules.Require = nil
 		case "require_column":
@@ -178,22 +169,10 @@ func (b *binder) place(ctx context.Context, t *catalog.Table, o *placementOption
 		return b.placeInSchemaGroup(ctx, t, s)
 	}
 	t.Rules, t.Placement.OverridesDefault = o.rules, b.overridesDefault(o)
-	if err := cmp.Or(b.setShared(t, o), b.checkAutoOptions(t, o), setRegionColumn(t, o.regionColumn)); err != nil {
+	if err := cmp.Or(b.checkAutoOptions(t, o), setRegionColumn(t, o.regionColumn)); err != nil {
 		return err
 	}
 	return b.setPlacement(ctx, t, o.policy, o.options)
-}
-
-// setShared applies the option tenant to t.
-func (b *binder) setShared(t *catalog.Table, o *placementOptions) error {
-	t.Shared = o.shared
-	if !t.Shared {
-		return nil
-	}
-	if err := b.Config.Catalog.Cluster.Require(format.SharedTables, "option %q", catalog.TenantOption); err != nil {
-		return err
-	}
-	return nil
 }
 
 // setPlacement validates a table's placement policy, options and rules, and sets t.Placement.

@@ -202,6 +202,10 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 	if err := d.completeStorageKey(); err != nil {
 		return nil, err
 	}
+	options, err := b.setTenantOption(t, options)
+	if err != nil {
+		return nil, err
+	}
 	if err := b.checkSchemaGroupOptions(t, options); err != nil {
 		return nil, err
 	}

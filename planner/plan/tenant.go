@@ -47,7 +47,7 @@ func (s SubtableTenants) checks(t *catalog.Table, existing bool) []command.RowCh
 // TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. It
 // fails if the key is empty, because no row may be written then. p may be nil.
 func (p *Plan) TenantKey(t *catalog.Table, env *expr.Env) (datum.Datum, error) {
-	if p == nil || p.Tenant == nil || p.Tenant.Groups != t.Placement.Group.Name {
+	if p == nil || p.Tenant == nil || t.Shared || p.Tenant.Groups != t.Placement.Group.Name {
 		return datum.Null, nil
 	}
 	key, err := p.Tenant.Key.Eval(env)
@@ -82,7 +82,7 @@ func ReferencesTenants(t *catalog.Table, groups string, isTenants func(*catalog.
 		case t == nil:
 		case isTenants(t):
 			return true
-		case t.IsDeclaredShared():
+		case t.SharedByTenants(table), t.HasChosenGroups():
 		case slices.ContainsFunc(t.Columns, isTenantColumn):
 			return true
 		default:

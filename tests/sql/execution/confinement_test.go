@@ -235,7 +235,7 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 		}
 		confined.want("SELECT count(*) FROM codes", "2")
 		confined.want("REFRESH MATERIALIZED VIEW totals", "42501")
-		s.exec("ALTER TABLE file SET (placement = 'auto')")
+		s.exec("ALTER TABLE file SET (tenant = 'shared')")
 		confined.want("SELECT count(*) FROM chunk", "55000")
 		s.exec("ALTER TABLE chunk SET (tenant = 'shared')")
 		confined.want("SELECT count(*) FROM file, chunk", "0")
@@ -273,11 +273,10 @@ func TestConfinementFailsWithoutForeignKey(t *testing.T) {
 		s.exec("ALTER TABLE memos RESET ('placement.follow')")
 		confined := s.another()
 		confined.exec("SET ssmr.tenant = '7'")
-		unplaced := []string{"parts", "items", "notes_new", "notes_old", "notes_older", "memos", "sums", "events", "visits", "synonyms"}
+		unplaced := []string{"parts", "items", "notes_new", "notes_old", "notes_older", "memos", "sums", "events", "visits", "tags", "synonyms"}
 		for _, table := range unplaced {
 			confined.want("SELECT count(*) FROM "+table, "55000")
 		}
-		confined.want("SELECT count(*) FROM tags", "0") // the advice has made it a reference table
 		confined.exec("CREATE TEMP TABLE draft (LIKE notes, invoice_id int)")
 		confined.want("SELECT count(*) FROM draft", "0")
 		for _, table := range unplaced {
@@ -287,7 +286,7 @@ func TestConfinementFailsWithoutForeignKey(t *testing.T) {
 			s.exec("ALTER TABLE " + table + " RESET (tenant)")
 			confined.want(query, "55000")
 			s.exec("ALTER TABLE " + table + " SET (placement = 'auto')")
-			confined.want(query, "t")
+			confined.want(query, "55000")
 		}
 	})
 }
@@ -311,7 +310,10 @@ func TestSharedTables(t *testing.T) {
 
 		s.exec("CREATE TABLE news (id int PRIMARY KEY, tenant_id bigint NOT NULL REFERENCES tenant) WITH (tenant = 'shared'); INSERT INTO news VALUES (1, 8)")
 		s.exec("APPLY PLACEMENT ADVICE FOR tenant")
-		confined.want("SELECT id FROM news", "1")
+		s.want("SELECT count(*) FROM pg_class WHERE relname = 'news' AND reloptions::text LIKE '%placement%'", "1")
+		confined.want("INSERT INTO news SELECT 2, 8 FROM tenant; SELECT id FROM news ORDER BY id", "1,2")
+		s.exec("ALTER TABLE news RESET (tenant)")
+		confined.want("SELECT id FROM news", "")
 	})
 }
 

@@ -542,7 +542,9 @@ func testGroupWithUnplacedTables(t *testing.T) {
 	for _, definition := range []string{
 		"(project int REFERENCES project)",
 		"(project int REFERENCES project) WITH (placement = 'hash')",
+		"(project int REFERENCES project) WITH (placement = 'auto')",
 		"(firm_id int)",
+		"(firm_id int PRIMARY KEY) WITH (placement = 'replicated')",
 		"(project int REFERENCES project) PARTITION BY LIST (project); CREATE TABLE doc_1 PARTITION OF doc DEFAULT",
 	} {
 		f.exec("CREATE TABLE doc " + definition)
@@ -553,4 +555,19 @@ func testGroupWithUnplacedTables(t *testing.T) {
 		f.exec(backupSQL)
 		f.exec("DROP TABLE doc")
 	}
+}
+
+func TestGroupWithTenantColumn(t *testing.T) { testcluster.Run(t, testGroupWithTenantColumn) }
+
+// Only a column without a foreign key ties a memo to its firm.
+func testGroupWithTenantColumn(t *testing.T) {
+	f := startFirms(t)
+	f.exec(`CREATE TABLE memo (id int PRIMARY KEY, project int REFERENCES project, firm_id int) WITH ('placement.follow' = 'memo_project_fkey');
+		INSERT INTO memo VALUES (1, 10, 1), (2, NULL, 1), (3, NULL, NULL)`)
+	f.wantError("BACKUP GROUP firm WHERE id = 1 TO "+f.url, "0A000", "lacks some rows")
+	f.exec("BACKUP GROUP firm WHERE id = 2 TO " + f.url)
+	f.exec("BACKUP TO " + f.url)
+	f.exec("UPDATE memo SET project = 10 WHERE id = 2")
+	f.wantError(f.restoreSQL(1), "0A000", "lacks some rows")
+	f.want("SELECT count(*) FROM memo", "3")
 }
