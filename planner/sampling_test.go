@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/spill"
@@ -40,7 +39,7 @@ type flakyStatus struct {
 	reported atomic.Int64 // sizes
 }
 
-func (s *flakyStatus) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
+func (s *flakyStatus) TableSizes(ctx context.Context, tables ...object.TableID) (map[object.TableID]status.Size, error) {
 	if s.down {
 		return nil, nil
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 // explain executes EXPLAIN. With ANALYZE, it runs the statement and discards its rows. Without ANALYZE, it only
@@ -50,8 +51,8 @@ func (e *Execution) explain(ctx context.Context, x *plan.Explain) error {
 	stats.TablesTogether = len(e.st.Catalog().PartitionsOf(stored...)) == 1
 	e.explainConstraints(stats, x.Plan.Root)
 	if len(stored) > 0 {
-		uncounted := waits.CountRoundTrips(ctx, 0)       // these calls must not make a delegated statement seem misplaced
-		sizes, _ := e.x.TableSizes(uncounted, stored...) // without sizes the plan shows estimates
+		uncounted := waits.CountRoundTrips(ctx, 0)                        // these calls must not make a delegated statement seem misplaced
+		sizes, _ := e.x.TableSizes(uncounted, status.TableIDs(stored)...) // without sizes the plan shows estimates
 		stats.Sizes = make(map[object.TableID]int64, len(sizes))
 		for id, size := range sizes {
 			stats.Sizes[id] = size.Objects

@@ -65,7 +65,7 @@ func (x *Executor) InitEnv(env *expr.Env, settings *stmt.Settings) { settings.In
 
 // TableSizes returns the number of objects and bytes of each table, as reported by the partitions. If tables are given, it may
 // omit the others.
-func (x *Executor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
+func (x *Executor) TableSizes(ctx context.Context, tables ...object.TableID) (map[object.TableID]status.Size, error) {
 	if x.deps.Status == nil {
 		return nil, nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/status"
 )
 
 const (
@@ -57,8 +58,7 @@ func (k *TableSizes) statistics(ctx context.Context, t *catalog.Table) *statisti
 
 // Refresh fetches the sizes of tables from the partitions immediately.
 func (k *TableSizes) Refresh(ctx context.Context, tables []*catalog.Table) error {
-	snap := k.Catalog.Catalog()
-	if snap.Tables.Len() <= maxFetchedTogether {
+	if fetchesAll(k.Catalog.Catalog()) {
 		tables = nil
 	}
 	k.mu.Lock()
@@ -86,7 +86,7 @@ func (k *TableSizes) noteRequest(tables []*catalog.Table, now time.Time) {
 // fetch must follow noteRequest. A table whose partition does not respond keeps its old size.
 func (k *TableSizes) fetch(ctx context.Context, tables []*catalog.Table) error {
 	version := k.Executor.Statistics().Version()
-	reported, err := k.Executor.TableSizes(ctx, tables...)
+	reported, err := k.Executor.TableSizes(ctx, status.TableIDs(tables)...)
 	if err != nil {
 		return err
 	}
@@ -104,10 +104,13 @@ func (k *TableSizes) fetch(ctx context.Context, tables []*catalog.Table) error {
 	return nil
 }
 
+// fetchesAll reports whether the catalog is so small that each request covers all tables.
+func fetchesAll(snap *catalog.Snapshot) bool { return snap.Tables.Len() <= maxFetchedTogether }
+
 // fetchedWith returns the tables to fetch when the size of t is needed, or nil for all tables.
 func (k *TableSizes) fetchedWith(t *catalog.Table) []*catalog.Table {
 	snap := k.Catalog.Catalog()
-	if snap.Tables.Len() <= maxFetchedTogether {
+	if fetchesAll(snap) {
 		return nil
 	}
 	var tables []*catalog.Table

@@ -20,7 +20,7 @@ type Source interface {
 	Replicas(ctx context.Context) ([]Replica, error)
 	// TableSizes returns the size of each table, summed over all partitions. A table is omitted if a partition's
 	// leader was unreachable. If tables are given, the result may omit the others.
-	TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]Size, error)
+	TableSizes(ctx context.Context, tables ...object.TableID) (map[object.TableID]Size, error)
 	// Moves returns the moves that the oracle still has on record, oldest first.
 	Moves(ctx context.Context) ([]catalog.Move, error)
 	Policies(ctx context.Context) ([]PlacementPolicy, error)

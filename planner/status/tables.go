@@ -408,3 +408,11 @@ func counterRows(ctx context.Context, in Source) ([][]datum.Datum, error) {
 	}
 	return out, nil
 }
+
+// TableIDs returns the IDs of tables, for Source.TableSizes.
+func TableIDs(tables []*catalog.Table) (ids []object.TableID) {
+	for _, t := range tables {
+		ids = append(ids, t.ID)
+	}
+	return ids
+}

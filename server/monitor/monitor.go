@@ -178,8 +178,8 @@ func (m *Monitor) Partitions(ctx context.Context) ([]status.Partition, error) {
 // TableSizes returns the size of each table, summed over its partitions. It omits a table if one of them does not respond,
 // because a partial sum would be misleading. The hidden tables of global indexes are included.
 //
-// If tables are given, the result has only those, and the work does not depend on the size of the catalog. It uses only their IDs.
-func (m *Monitor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
+// If tables are given, the result has only those, and the work does not depend on the size of the catalog.
+func (m *Monitor) TableSizes(ctx context.Context, tables ...object.TableID) (map[object.TableID]status.Size, error) {
 	snap := m.deps.Catalog.Catalog()
 	var used []object.PartitionID
 	var ids []object.TableID
@@ -187,9 +187,10 @@ func (m *Monitor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map
 	if len(tables) == 0 {
 		used = m.occupancy.All(snap)
 	} else {
-		tables, ids = publishedTables(snap, tables)
-		used = snap.PartitionsOf(slices.DeleteFunc(slices.Clone(tables), (*catalog.Table).IsView)...)
-		wanted = slices.Values(tables)
+		var published []*catalog.Table
+		published, ids = publishedTables(snap, tables)
+		used = snap.PartitionsOf(slices.DeleteFunc(slices.Clone(published), (*catalog.Table).IsView)...)
+		wanted = slices.Values(published)
 	}
 	if !snap.Cluster.Has(format.LargeCatalogs) {
 		ids = nil
@@ -224,9 +225,10 @@ func (m *Monitor) TableSizes(ctx context.Context, tables ...*catalog.Table) (map
 }
 
 // publishedTables returns the descriptors that snap has for tables, and their IDs with those of their entry tables.
-func publishedTables(snap *catalog.Snapshot, tables []*catalog.Table) (published []*catalog.Table, ids []object.TableID) {
-	for _, t := range tables {
-		if t = snap.Tables.Get(t.ID); t == nil {
+func publishedTables(snap *catalog.Snapshot, tables []object.TableID) (published []*catalog.Table, ids []object.TableID) {
+	for _, table := range tables {
+		t := snap.Tables.Get(table)
+		if t == nil {
 			continue
 		}
 		published = append(published, t)

@@ -40,7 +40,7 @@ func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id obje
 // rowCounter returns a function that estimates the number of rows in a table.
 func (dx *executor) rowCounter(ctx context.Context, table object.TableID) func() int64 {
 	return func() int64 {
-		sizes, _ := dx.svc.deps.TableSizes(ctx, &catalog.Table{ID: table})
+		sizes, _ := dx.svc.deps.TableSizes(ctx, table)
 		return sizes[table].Objects
 	}
 }

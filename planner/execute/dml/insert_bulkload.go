@@ -85,7 +85,7 @@ func (l *bulkLoader) fillsEmptyRange(ctx context.Context) bool {
 	if wr.Tx.OfClient() || t.Grouped() || !t.Placement.Static {
 		return false
 	}
-	sizes, _ := wr.svc.deps.TableSizes(ctx, t)
+	sizes, _ := wr.svc.deps.TableSizes(ctx, t.ID)
 	size, known := sizes[t.ID] // a table that the transaction has created has no stored rows
 	if size.Objects == 0 {
 		return known || sizes != nil && wr.Tx.OwnedTable(t.ID) != nil

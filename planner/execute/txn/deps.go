@@ -38,7 +38,7 @@ type Dependencies struct {
 
 // TableSizes returns the number of objects and bytes of each table, as reported by the partitions. If tables are given, it may
 // omit the others.
-type TableSizes func(ctx context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error)
+type TableSizes func(ctx context.Context, tables ...object.TableID) (map[object.TableID]status.Size, error)
 
 // Catalog is the node's copy of the oracle's catalog.
 type Catalog interface {

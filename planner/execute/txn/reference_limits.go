@@ -49,7 +49,7 @@ func (c *committer) checkLimits(ctx context.Context, t *catalog.Table, change *s
 	case smallRows:
 		return nil
 	}
-	sizes, err := mgr.deps.TableSizes(ctx, t) // may omit the latest commit, so only the average is used
+	sizes, err := mgr.deps.TableSizes(ctx, t.ID) // may omit the latest commit, so only the average is used
 	if err != nil {
 		return err
 	}

@@ -185,11 +185,11 @@ func (s statusSource) Partitions(context.Context) (list []status.Partition, _ er
 	return list, nil
 }
 
-func (s statusSource) TableSizes(_ context.Context, tables ...*catalog.Table) (map[object.TableID]status.Size, error) {
+func (s statusSource) TableSizes(_ context.Context, tables ...object.TableID) (map[object.TableID]status.Size, error) {
 	sizes := make(map[object.TableID]status.Size)
 	for _, p := range s.w.settledStatus() {
 		for id := range s.w.Cache.Catalog().Tables.Keys() {
-			if len(tables) > 0 && !slices.ContainsFunc(tables, func(t *catalog.Table) bool { return t.ID == id }) {
+			if len(tables) > 0 && !slices.Contains(tables, id) {
 				continue
 			}
 			sizes[id] = status.Size{Objects: sizes[id].Objects + p.Tables[id].Objects, Bytes: sizes[id].Bytes + p.Tables[id].Bytes}
