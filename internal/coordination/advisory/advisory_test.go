@@ -128,20 +128,16 @@ func testWaiting(t *testing.T) {
 // If many sessions wait for one lock, each is reported as waiting only for the holder. This keeps the list of waits
 // linear in the number of waiters.
 func TestWaitListIsLinear(t *testing.T) {
-	var all lockTable
-	all.clear()
-	session := func(n int) *lockOwner { return all.owner(object.TransactionID{Node: "n1", Sequence: uint64(n)}) }
+	all, session := newSessions()
 	const many = 1000
-	all.grant(session(1), Lock{key(1), Exclusive})
+	all.acquire(session(1), Lock{key(1), Exclusive}, true)
 	for n := range many {
 		lock := Lock{key(1), Exclusive}
 		if n%3 == 0 {
 			lock.Mode = Shared
 		}
-		if who := session(2 + n); !all.blocked(who, lock) {
+		if all.acquire(session(2+n), lock, true) {
 			t.Fatalf("session %d does not wait", n)
-		} else {
-			all.enqueue(who, lock, time.Now())
 		}
 	}
 	if list := all.waits(); len(list) != many {
@@ -155,25 +151,62 @@ func TestWaitListIsLinear(t *testing.T) {
 		}
 		all.drop(next)
 	}
-	if len(all.locks)+len(all.owners)+all.count > 0 {
-		t.Errorf("%d locks and %d sessions are left", len(all.locks), len(all.owners))
+	if locks := all.table.List(many); len(locks)+len(all.byID)+all.count > 0 {
+		t.Errorf("%d locks and %d sessions are left", len(locks), len(all.byID))
 	}
+}
+
+// newSessions returns an empty set, and a function that returns its sessions by number.
+func newSessions() (*sessionSet, func(int) *session) {
+	all := new(sessionSet)
+	all.begin(1)
+	return all, func(n int) *session { return all.get(object.TransactionID{Node: "n1", Sequence: uint64(n)}) }
 }
 
 // A session that is queued behind a waiter for a conflicting mode is reported as waiting for the holder that blocks
 // that waiter.
 func TestQueuedWaiterReportsHolder(t *testing.T) {
-	var all lockTable
-	all.clear()
-	reader, writer, next := all.owner(object.TransactionID{Sequence: 1}), all.owner(object.TransactionID{Sequence: 2}), all.owner(object.TransactionID{Sequence: 3})
-	all.grant(reader, Lock{key(1), Shared})
-	all.enqueue(writer, Lock{key(1), Exclusive}, time.Now())
-	if !all.blocked(next, Lock{key(1), Shared}) {
+	all, session := newSessions()
+	reader, writer, next := session(1), session(2), session(3)
+	all.acquire(reader, Lock{key(1), Shared}, true)
+	all.acquire(writer, Lock{key(1), Exclusive}, true)
+	if all.acquire(next, Lock{key(1), Shared}, true) {
 		t.Fatal("a shared request overtook a queued exclusive request")
 	}
-	all.enqueue(next, Lock{key(1), Shared}, time.Now())
-	if got, want := all.waits(), []deadlock.Wait{{Waiter: writer.ID, Holder: reader.ID}, {Waiter: next.ID, Holder: reader.ID}}; !slices.Equal(got, want) {
+	got := all.waits()
+	slices.SortFunc(got, func(a, b deadlock.Wait) int { return int(a.Waiter.Sequence) - int(b.Waiter.Sequence) })
+	if want := []deadlock.Wait{{Waiter: writer.ID, Holder: reader.ID}, {Waiter: next.ID, Holder: reader.ID}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// A holder does not queue behind the sessions that wait for it, and releasing one of its two modes wakes those that the other allows.
+func TestHolderChangesMode(t *testing.T) {
+	all, session := newSessions()
+	shared, exclusive := Lock{key(1), Shared}, Lock{key(1), Exclusive}
+	all.acquire(session(1), shared, true)
+	all.acquire(session(2), exclusive, true)
+	all.acquire(session(3), shared, true)
+	if !all.acquire(session(1), exclusive, true) {
+		t.Fatal("the only holder waits for the exclusive mode")
+	}
+	all.endWait(session(2))
+	if session(3).has(shared) {
+		t.Fatal("a shared lock was granted while another session held the exclusive one")
+	}
+	all.release(session(1), exclusive)
+	if !session(3).has(shared) || !session(1).has(shared) {
+		t.Errorf("the locks are %v, want two shared ones", all.list())
+	}
+}
+
+// Each field of a key tells locks apart.
+func TestDistinctKeysDoNotConflict(t *testing.T) {
+	all, session := newSessions()
+	for n, k := range []Key{{}, {Class: 1}, {Object: 1}, {Pair: true}, {Database: 1}} {
+		if !all.acquire(session(1+n), Lock{k, Exclusive}, false) {
+			t.Errorf("%+v is not free", k)
+		}
 	}
 }
 

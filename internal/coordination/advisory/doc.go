@@ -1,6 +1,6 @@
 // Package advisory implements cluster-wide advisory locks, for pg_advisory_lock and related functions.
 //
-// The lock table is in the memory of the node that leads the oracle's Raft group. Each session has a Holder on its
+// The locks are in a rowlocks.Table on the node that leads the oracle's Raft group. Each session has a Holder on its
 // own node, which sends requests to that leader and remembers the locks that were granted:
 //
 //	holder := locks.Open(pid, role)

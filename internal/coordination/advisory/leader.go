@@ -36,12 +36,12 @@ type leader struct {
 	cfg        Config
 	collecting chan struct{} // semaphore; held while reports are collected from the nodes
 
-	mu    sync.Mutex // guards the fields below
-	table lockTable
-	term  uint64    // the Raft term that table belongs to
-	began time.Time // when this node started to serve the term
-	swept time.Time
-	peers map[object.NodeID]*peer
+	mu       sync.Mutex // guards the fields below
+	sessions sessionSet
+	term     uint64    // the Raft term that sessions belongs to
+	began    time.Time // when this node started to serve the term
+	swept    time.Time
+	peers    map[object.NodeID]*peer
 }
 
 // peer is the leader's state for one node in the current term.
@@ -57,7 +57,7 @@ func newLeader(cfg Config) *leader {
 	cfg.Transport.Handle(methodAsk, s.handleAsk)
 	cfg.Transport.Handle(methodReport, s.handleReport)
 	cfg.Transport.Handle(methodList, s.handleList)
-	cfg.Transport.Handle(methodWaits, s.queryHandler(func() any { return s.table.waits() }))
+	cfg.Transport.Handle(methodWaits, s.queryHandler(func() any { return s.sessions.waits() }))
 	return s
 }
 
@@ -69,8 +69,12 @@ func (s *leader) lockIfLeader() error {
 		return &transport.NotLeader{}
 	}
 	s.mu.Lock()
+	if term < s.term { // another call has already seen a later term, which the lock table cannot leave
+		s.mu.Unlock()
+		return &transport.NotLeader{}
+	}
 	if s.peers == nil || s.term != term {
-		s.table.clear()
+		s.sessions.begin(term)
 		s.term, s.began, s.peers = term, time.Now(), make(map[object.NodeID]*peer)
 	}
 	return nil
@@ -104,13 +108,13 @@ func (s *leader) recordContact(node object.NodeID, incarnation uint64) *peer {
 // sweep drops the sessions and waits whose lease has expired. The caller must hold mu.
 func (s *leader) sweep(now time.Time) {
 	s.swept = now
-	for _, o := range s.table.owners {
+	for _, o := range s.sessions.byID {
 		of := s.peers[o.ID.Node]
 		switch {
 		case of.incarnation != o.ID.Incarnation || now.Sub(of.lastContact) > s.cfg.Lease:
-			s.table.drop(o)
-		case o.wait != nil && now.Sub(o.wait.heard) > waitLease:
-			s.table.endWait(o)
+			s.sessions.drop(o)
+		case o.wait != nil && now.Sub(o.heard) > waitLease:
+			s.sessions.endWait(o)
 		}
 	}
 }
@@ -194,25 +198,25 @@ func (s *leader) serve(ctx context.Context, q *lockRequest, term uint64) (lockRe
 	timer := time.NewTimer(min(q.Timeout, maxRequestWait))
 	defer timer.Stop()
 	select {
-	case <-waiting.over:
+	case <-waiting:
 	case <-timer.C:
 	case <-ctx.Done():
 		return lockResponse{}, ctx.Err()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if o := s.table.owners[q.Session.ID]; o != nil && o.has(q.Lock) {
+	if id := q.Session.ID; s.sessions.byID[id] != nil && s.sessions.get(id).has(q.Lock) {
 		return lockResponse{Granted: true}, nil
 	}
-	all := s.table.waits()
+	all := s.sessions.waits()
 	if n := len(all); n > manyWaits && rand.IntN(n) >= manyWaits {
 		return lockResponse{Retry: true}, nil // leave deadlock detection to other waiters this time
 	}
 	return lockResponse{Waits: all}, nil
 }
 
-// applyRequest applies q to the lock table. If the session has to wait, it returns the queued waiter.
-func (s *leader) applyRequest(q *lockRequest, term uint64) (waiting *lockWaiter, granted bool, err error) {
+// applyRequest applies q to the lock table. If the session has to wait, it returns a channel that is closed when the wait ends.
+func (s *leader) applyRequest(q *lockRequest, term uint64) (waiting <-chan struct{}, granted bool, err error) {
 	if err := s.lockIfLeader(); err != nil {
 		return nil, false, err
 	}
@@ -220,11 +224,11 @@ func (s *leader) applyRequest(q *lockRequest, term uint64) (waiting *lockWaiter,
 	if s.term != term {
 		return nil, false, &transport.NotLeader{} // this node lost the leadership and regained it
 	}
-	t := &s.table
+	t := &s.sessions
 	if s.recordContact(q.Session.ID.Node, q.Session.ID.Incarnation).incarnation != q.Session.ID.Incarnation {
 		return nil, false, nil // the request is from before the node restarted
 	}
-	o := t.owner(q.Session.ID)
+	o := t.get(q.Session.ID)
 	if q.Session.LastRequest < o.LastRequest {
 		return nil, false, nil // a newer request has overtaken this one
 	}
@@ -239,20 +243,32 @@ func (s *leader) applyRequest(q *lockRequest, term uint64) (waiting *lockWaiter,
 		}
 	case o.has(q.Lock):
 		return nil, true, nil
-	case !t.blocked(o, q.Lock) && t.count >= s.cfg.MaxLocks:
-		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("At most %d advisory locks can be held in the cluster.", s.cfg.MaxLocks)
-	case !t.blocked(o, q.Lock) && q.Session.Role != 0 && t.count >= s.cfg.MaxLocks/2 && t.countOf(q.Session.Role) >= s.cfg.MaxLocks/2:
-		return nil, false, pgerror.New(pgerror.OutOfMemory, "out of shared memory").
-			WithDetail("A non-superuser role can hold at most %d advisory locks, and all roles together at most %d.", s.cfg.MaxLocks/2, s.cfg.MaxLocks)
-	case !t.blocked(o, q.Lock):
-		t.endWait(o)
-		t.grant(o, q.Lock)
-		return nil, true, nil
-	case q.Action == actionLock:
-		return t.enqueue(o, q.Lock, time.Now()), false, nil
+	default:
+		full := s.checkQuota(o.Role)
+		switch granted := t.acquire(o, q.Lock, q.Action == actionLock); {
+		case granted && full != nil:
+			t.release(o, q.Lock)
+			return nil, false, full
+		case granted:
+			return nil, true, nil
+		case o.wait != nil:
+			return o.wait.Ready(), false, nil
+		}
 	}
 	return nil, false, nil
+}
+
+// checkQuota fails if a session of the role may not take another lock. The caller must hold mu.
+func (s *leader) checkQuota(role object.RoleID) error {
+	switch t := &s.sessions; {
+	case t.count >= s.cfg.MaxLocks:
+		return pgerror.New(pgerror.OutOfMemory, "out of shared memory").
+			WithDetail("At most %d advisory locks can be held in the cluster.", s.cfg.MaxLocks)
+	case role != 0 && t.count >= s.cfg.MaxLocks/2 && t.countOf(role) >= s.cfg.MaxLocks/2:
+		return pgerror.New(pgerror.OutOfMemory, "out of shared memory").
+			WithDetail("A non-superuser role can hold at most %d advisory locks, and all roles together at most %d.", s.cfg.MaxLocks/2, s.cfg.MaxLocks)
+	}
+	return nil
 }
 
 // handleReport handles a node's periodic report of its sessions' locks. The response lists the sessions whose locks
@@ -288,13 +304,13 @@ func (s *leader) applyReport(node object.NodeID, encoded []byte, term uint64) (l
 	existing := make(map[object.TransactionID]bool, len(r.Sessions))
 	for i := range r.Sessions {
 		id := r.Sessions[i].Session.ID
-		if existing[id] = true; !s.table.reconcile(&r.Sessions[i]) {
+		if existing[id] = true; !s.sessions.reconcile(&r.Sessions[i]) {
 			lost = append(lost, id)
 		}
 	}
-	for id, o := range s.table.owners {
+	for id, o := range s.sessions.byID {
 		if id.Node == node && !existing[id] && id.Sequence <= r.Opened {
-			s.table.drop(o)
+			s.sessions.drop(o)
 		}
 	}
 	return lost, nil
@@ -310,7 +326,7 @@ func (s *leader) handleList(ctx context.Context, from object.NodeID, req []byte)
 	s.collectReports(ctx, term)
 	return s.queryHandler(func() any {
 		s.sweep(time.Now()) // no other message may have arrived since the last holder's node failed
-		return s.table.list()
+		return s.sessions.list()
 	})(ctx, from, req)
 }
 

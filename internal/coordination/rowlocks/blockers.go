@@ -114,8 +114,7 @@ func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 		return
 	}
 	for _, id := range r.IDs {
-		// A unique check that queued behind the object's waiters would wait for holders that do not conflict with it.
-		if l := t.object(id); l != nil && (r.Mode != command.ForUniqueCheck || len(l.holds) == 0) {
+		if l := t.object(id); l != nil && !l.ignoresQueue(r) {
 			for _, w := range l.waiting {
 				if w.ticket >= r.ticket {
 					break
@@ -136,12 +135,26 @@ func (t *Table) earlierWaiters(r *Request, each func(blocker) bool) {
 	}
 }
 
+// ignoresQueue reports whether only the object's holders can block r.
+func (l *objectLock) ignoresQueue(r *Request) bool {
+	if r.InOrder { // every waiter waits for the holders, directly or through an earlier waiter
+		return l.indexOf(r.by) >= 0
+	}
+	// A unique check that queued behind the object's waiters would wait for holders that do not conflict with it.
+	return r.Mode == command.ForUniqueCheck && len(l.holds) > 0
+}
+
+// indexOf returns the index of a transaction in l.holds, or -1.
+func (l *objectLock) indexOf(o *lockOwner) int {
+	return slices.IndexFunc(l.holds, func(h lockHolder) bool { return h.by == o })
+}
+
 // maxPasses is the number of requests that may pass a waiter. PostgreSQL has no limit, so shared locks can starve a writer there.
 const maxPasses = 16
 
 // letsPass reports whether a request that conflicts with no holder of the object may pass the waiter w, as in PostgreSQL.
 func (l *objectLock) letsPass(w *Request) bool {
-	return len(l.holds) > 0 && w.by != nil && len(w.IDs) == 1 && w.passes < maxPasses
+	return len(l.holds) > 0 && w.by != nil && !w.InOrder && len(w.IDs) == 1 && w.passes < maxPasses
 }
 
 // countPass records that r is granted before the earlier waiters that conflict with it.

@@ -1,5 +1,6 @@
 // Package rowlocks implements the row lock table of a Raft group's leader. It records which transactions hold or wait
-// for locks on objects and key ranges. The table exists only in memory and is guarded by one mutex.
+// for locks on objects and key ranges. The table exists only in memory and is guarded by one mutex. Package advisory keeps
+// its locks in a Table too, with sessions as the owners.
 //
 //	r := &locks.Request{Owner: transaction, Mode: command.ForUpdate, IDs: ids}
 //	if !table.Acquire(r) {

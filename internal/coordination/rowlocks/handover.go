@@ -70,8 +70,8 @@ func (t *Table) requestsOf(o *lockOwner) (list []*Request) {
 		return list[i]
 	}
 	for _, id := range o.objects {
-		holds := t.object(id).holds
-		h := holds[slices.IndexFunc(holds, func(h lockHolder) bool { return h.by == o })]
+		l := t.object(id)
+		h := l.holds[l.indexOf(o)]
 		r := of(h.mode, h.in)
 		r.IDs = append(r.IDs, id)
 	}

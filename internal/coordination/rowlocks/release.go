@@ -93,6 +93,20 @@ func (o *lockOwner) removeObjects(ids []object.ID, end int) (first int) {
 	return first
 }
 
+// Downgrade replaces a transaction's lock on an object by one in a weaker mode. It does nothing if there is no such lock.
+func (t *Table) Downgrade(owner object.TransactionID, id object.ID, mode command.RowLockMode) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.object(id)
+	if l == nil {
+		return
+	}
+	if i := l.indexOf(t.owners[owner]); i >= 0 && l.holds[i].mode.Stronger(mode) == l.holds[i].mode {
+		l.holds[i].mode = mode
+		t.wake([]object.ID{id}, false)
+	}
+}
+
 // ReleaseObjects releases a transaction's locks on the given objects. An ID may also be a command.TableRangeID or a RangeName.
 func (t *Table) ReleaseObjects(id object.TransactionID, ids []object.ID) {
 	end := math.MaxInt // each batch resumes where the previous one stopped, so the list is scanned once

@@ -100,6 +100,9 @@ type Request struct {
 	Grant command.LockGrant
 	// Writes means that Owner needs the locks for its commit. See command.BlockWrites.
 	Writes bool
+	// InOrder makes the request queue as PostgreSQL's advisory locks do. No later request passes it, except that of a
+	// transaction that already holds the object.
+	InOrder bool
 	// TimesOut means that a command soon stops waiting. A request that is queued behind it is therefore not deadlocked.
 	TimesOut bool
 	// Exempt is a transaction that keeps its locks when the request is passed to Seize.
@@ -416,7 +419,7 @@ func (t *Table) grantOverHolders(r *Request) (overridden []*lockOwner) {
 			l.commands[r.Mode]++
 			continue
 		}
-		if i := slices.IndexFunc(l.holds, func(h lockHolder) bool { return h.by == r.by }); i >= 0 {
+		if i := l.indexOf(r.by); i >= 0 {
 			l.holds[i].mode = l.holds[i].mode.Stronger(r.Mode)
 			continue
 		}
