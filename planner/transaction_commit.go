@@ -54,8 +54,8 @@ func (s *Session) commitWrites(ctx context.Context) error {
 	if err := s.temporary.RunOnCommitActions(ctx); err != nil || s.tx.Txn == nil {
 		return err
 	}
-	if s.advisory.Lost() {
-		return s.tx.Txn.Locks.FailAsLost()
+	if err := s.advisory.GuardCommit(); err != nil {
+		return err
 	}
 	s.tx.Txn.Locks.SetTimeout(s.settings.Derived.Execution.LockTimeout)
 	if err := s.backend.deps.Executor.Commit(ctx, s.tx.Txn, s.settings.Derived.Execution); err != nil {

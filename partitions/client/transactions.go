@@ -68,6 +68,9 @@ func (t *TransactionTable) status(id object.TransactionID) byte {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if holder, ok := t.reclaimers[id.Sequence].(rowlocks.LeaseHolder); ok && !holder.HasLeases() {
+		return rpc.CoordinatorLeaseLapsed
+	}
 	if _, found := t.locked[id.Sequence]; found {
 		return rpc.CoordinatorSessionOpen
 	}

@@ -31,7 +31,7 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("partition methods of version 13", formattest.Names{"reclaim locks": MethodReclaimLocks})
 	g.Constants("what a coordinator knows of a transaction", formattest.Names{
-		"nothing": CoordinatorUnaware, "undecided": CoordinatorDeciding, "session": CoordinatorSessionOpen,
+		"nothing": CoordinatorUnaware, "undecided": CoordinatorDeciding, "session": CoordinatorSessionOpen, "lapsed": CoordinatorLeaseLapsed,
 	})
 	g.Constants("flags of an execute request", formattest.Names{"conclusive": resentFlag, "assign": assignFlag})
 	g.Constants("flags of a partition method", formattest.Names{"report waits": reportWaitsFlag})

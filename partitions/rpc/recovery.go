@@ -14,6 +14,9 @@ const (
 	CoordinatorUnaware byte = iota
 	CoordinatorDeciding
 	CoordinatorSessionOpen
+	// CoordinatorLeaseLapsed is like CoordinatorSessionOpen, but the transaction must not commit. See rowlocks.LeaseHolder. Earlier
+	// releases take it for CoordinatorSessionOpen.
+	CoordinatorLeaseLapsed
 )
 
 // CoordinatorStatus implements Client.

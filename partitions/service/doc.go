@@ -26,7 +26,8 @@
 // need no replication. A leadership transfer or a split hands them to the new leader (lock_handover.go), and after any other
 // election the transactions reclaim them (lock_reclaim.go). A transaction names its locks in ParticipantPart.Grant. Its
 // commit is then rejected with command.LocksLost if the locks were lost, even if that happens while the commit is
-// being proposed. After a split, it must first complete its grants with rowlocks.Verify.
+// being proposed. After a split, it must first complete its grants with rowlocks.Verify. The grant also stands for the
+// transaction's table locks and advisory locks (replica.checkLeases).
 //
 // Every command checks the lock table before it is proposed (replica.acquireCommandLocks) and waits for conflicting
 // sessions. A Prepare of a transaction that spans Raft groups is rejected instead of waiting. Its sender then takes

@@ -36,7 +36,7 @@ type txnRecoverySchedule struct {
 // for its session. In all other states it backs off exponentially.
 func (o *txnRecoverySchedule) scheduleCheck(now time.Time, cfg *Config) {
 	if o.state == command.TransactionLocking {
-		o.next = now.Add(cfg.recoveryCheckInterval())
+		o.next = now.Add(cfg.recoveryCheckInterval() * 3 / 4) // the next scan, even if this one was a little late
 	} else {
 		o.next = now.Add(o.delay.Next(cfg.RecoverAfter, max(maxRecoveryInterval, cfg.RecoverAfter)))
 	}
@@ -65,9 +65,12 @@ func (s *Service) RecoverOrphans(ctx context.Context, decide func(rpc.Orphan)) {
 		if len(suspects) == 0 {
 			continue
 		}
-		asked := s.cfg.Clock.Now()
+		asked, sent := s.cfg.Clock.Now(), time.Now()
 		known, silent := s.queryCoordinators(ctx, suspects)
 		for _, t := range suspects {
+			if known[t.info.ID] == rpc.CoordinatorSessionOpen {
+				t.r.locks.ConfirmLeases(t.info.ID, sent)
+			}
 			s.handleOverdue(&t, asked, known[t.info.ID], silent[t.info.ID.Node], decide)
 		}
 	}

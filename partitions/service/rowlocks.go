@@ -207,6 +207,7 @@ func (b rejectionError) Error() string {
 //   - command.LocksLost: the transaction has lost locks that it depends on, or must verify them after a split.
 //   - command.RowLocked: a transaction that spans Raft groups or has staged effects hit a row lock, which it must not
 //     wait for. Or a write by key range did, which may not need that row. Or a resent command did.
+//   - command.Busy: the transaction's node has not confirmed its leases in time.
 //   - command.Cancelled: the commands do not fit in one log entry.
 //
 // A command does not wait if an earlier attempt may be in the log (resent), because the lock's holder may be waiting for that
@@ -265,11 +266,35 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 	case !table.Acquire(q) && (table.Cancel(q) || !table.Granted(q)):
 		err = rejectionError(command.RowLocked)
 	}
+	if err == nil && q.Grant != (command.LockGrant{}) { // after the wait, during which a lease may have lapsed
+		err = r.checkLeases(ctx, q.Owner)
+	}
 	if err != nil && q.Grant != (command.LockGrant{}) {
 		table.EndCommit(q)
 		q.Grant = command.LockGrant{} // or releaseCommandLocks would end the commit again
 	}
 	return q, err
+}
+
+// checkLeases rejects the commit of a transaction that may have lost table locks or advisory locks. It rarely sends a request. See
+// "Leased locks" in package rowlocks.
+func (r *replica) checkLeases(ctx context.Context, owner object.TransactionID) error {
+	if r.locks.LeasesConfirmed(owner) {
+		return nil
+	}
+	sent := time.Now()
+	answers, err := r.locks.service.queryCoordinator(ctx, owner.Node, []object.TransactionID{owner})
+	if err != nil {
+		return rejectionError(command.Busy)
+	}
+	if answers[0] != rpc.CoordinatorSessionOpen {
+		return rejectionError(command.LocksLost)
+	}
+	r.locks.ConfirmLeases(owner, sent)
+	if !r.locks.LeasesConfirmed(owner) { // the answer is already too old
+		return rejectionError(command.Busy)
+	}
+	return nil
 }
 
 // beginMove returns body if it moves objects to another Raft group, whose leader would not know about their locks. During

@@ -153,6 +153,18 @@ func (l *AdvisoryLocks) SetTransaction(id object.TransactionID) {
 // Lost reports whether the lock manager has lost a lock that the session believes it holds.
 func (l *AdvisoryLocks) Lost() bool { return l.HoldsAny() && !l.holder.LocksIntact() }
 
+// GuardCommit makes the commit of the session's transaction depend on the locks that the session holds now.
+func (l *AdvisoryLocks) GuardCommit() error {
+	if !l.HoldsAny() {
+		return nil
+	}
+	if l.Lost() {
+		return l.Tx.Txn.Locks.FailAsLost()
+	}
+	l.Tx.Txn.Locks.DependOn(l.holder)
+	return nil
+}
+
 // Close releases all locks.
 func (l *AdvisoryLocks) Close() {
 	if l.holder != nil {

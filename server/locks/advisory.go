@@ -65,7 +65,8 @@ type Service struct {
 
 // New starts the advisory lock service.
 func New(cfg Config) (_ *Service, err error) {
-	s := &Service{cfg: cfg, grantor: grantor{started: time.Now(), renewed: make(map[object.NodeID]time.Time)}}
+	s := &Service{cfg: cfg}
+	s.grantor = grantor{started: time.Now(), renewed: make(map[object.NodeID]time.Time), ignored: make(map[object.NodeID]bool)}
 	s.Advisory, err = advisory.New(advisory.Config{
 		Transport: cfg.Peers.Transport, Incarnation: cfg.Incarnation, Nodes: s.lockHolders,
 		Leads: func() (uint64, bool) {

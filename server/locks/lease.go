@@ -24,9 +24,11 @@ import (
 //     lease for tablelocks.SilenceLimit. The two majorities overlap, so the lease has lapsed.
 //  3. A node without a lease copies the grantors' claims before it gets a new one. By the same overlap, it learns of every claim
 //     that has ignored it.
+//  4. If there was such a claim, the transactions that have begun since the lapse cannot commit either. A commit on a node without
+//     a lease therefore asks the grantors first.
 //
-// A transaction that begins while its node cannot reach the grantors may commit. It can use only the partitions on its side of a
-// netsplit, which no claim from the grantors' side can lock.
+// A transaction that begins and ends while its node cannot reach the grantors may commit, unless it has run LOCK TABLE. It can use
+// only the partitions on its side of a netsplit, which no claim from the grantors' side can lock.
 const leaseRenewInterval = time.Second
 
 // leaseRequest is the request of rpc.MethodLockLease.
@@ -44,6 +46,8 @@ type leaseResponse struct {
 	Voters  []object.NodeID    `json:"voters"`
 	Granted bool               `json:"granted,omitempty"`
 	Claims  []tablelocks.Claim `json:"claims,omitempty"`
+	// Ignored means that a claim may have ignored the caller since it last had a lease.
+	Ignored bool `json:"ignored,omitempty"`
 	// Leased lists those of the silent nodes that may still rely on this grantor.
 	Leased []object.NodeID `json:"leased,omitempty"`
 }
@@ -53,6 +57,7 @@ type grantor struct {
 	started time.Time // an earlier process may have granted any lease until then
 	mu      sync.Mutex
 	renewed map[object.NodeID]time.Time
+	ignored map[object.NodeID]bool // see leaseResponse.Ignored
 }
 
 func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseResponse, _ error) {
@@ -68,9 +73,15 @@ func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseRespon
 	if a.Granted = req.Renew != "" && s.cfg.Answers(req.Renew); a.Granted {
 		s.grantor.renewed[req.Renew] = time.Now()
 	}
+	if !req.WantsClaims {
+		delete(s.grantor.ignored, req.Renew)
+	}
+	a.Ignored = s.grantor.ignored[req.Renew]
 	for _, node := range req.Silent {
 		if min(time.Since(s.grantor.started), time.Since(s.grantor.renewed[node])) < tablelocks.SilenceLimit {
 			a.Leased = append(a.Leased, node)
+		} else {
+			s.grantor.ignored[node] = true
 		}
 	}
 	s.grantor.mu.Unlock()
@@ -142,7 +153,7 @@ type lease struct {
 	mu        sync.Mutex // guards the fields below
 	until     time.Time  // zero without a lease
 	lapses    uint64
-	attempted time.Time // when the latest finished renewal was sent
+	attempted time.Time // when the latest finished renewal was sent; it changes only under renewing
 }
 
 // state notices a lapse. needsRenewal is true if the node has not even tried to renew, as after a pause of the process.
@@ -193,8 +204,14 @@ func (s *Service) renew(ctx context.Context) {
 		l.until = time.Time{}
 	}
 	// After a lapse during the call, the claims are missing.
-	if l.expire(time.Now()); granted && l.lapses == before {
+	l.expire(time.Now())
+	if granted && l.lapses == before {
 		l.until = sent.Add(tablelocks.NodeLease)
+	}
+	// The number changes after the claims are copied, so a lock under the new number has been checked against them. A new process
+	// copies them before its first lock.
+	if before > 0 && slices.ContainsFunc(answers, func(a leaseResponse) bool { return a.Ignored }) {
+		l.lapses++
 	}
 }
 
@@ -207,6 +224,32 @@ func (s *Service) LeaseNumber() uint64 {
 		if _, _, still := s.lease.state(); still {
 			s.renew(context.Background())
 		}
+		number, _, _ = s.lease.state()
 	}
 	return number
+}
+
+// IsCurrentLease implements tablelocks.Lease.
+func (s *Service) IsCurrentLease(number uint64) bool {
+	current, _, _ := s.lease.state()
+	return current == number
+}
+
+// RestoreLease implements tablelocks.Lease.
+func (s *Service) RestoreLease(ctx context.Context) bool {
+	isLapsed := func() bool {
+		lapses, held, _ := s.lease.state()
+		return lapses > 0 && !held && s.usesLeases()
+	}
+	if !isLapsed() {
+		return true
+	}
+	// Concurrent commits share one attempt, or each would wait for the timeouts of the others.
+	called := time.Now()
+	s.lease.renewing.Lock()
+	defer s.lease.renewing.Unlock()
+	if isLapsed() && s.lease.attempted.Before(called) {
+		s.renew(ctx)
+	}
+	return !isLapsed()
 }

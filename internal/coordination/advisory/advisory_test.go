@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/lib/elapsed/elapsedtest"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -333,6 +334,9 @@ func testSuspendedNode(t *testing.T, shift func(time.Time, time.Duration) time.T
 			l.mu.Lock()
 			l.lastContact = shift(l.lastContact, -l.cfg.Lease)
 			l.mu.Unlock()
+			if h.HasLease() {
+				t.Error("a leader would accept a commit under the lock")
+			}
 			switch first {
 			case "report":
 				l.sendReport()
@@ -349,6 +353,13 @@ func testSuspendedNode(t *testing.T, shift func(time.Time, time.Duration) time.T
 				t.Error("the session was not terminated")
 			}
 		})
+	}
+}
+
+func TestDefaultLeaseLeavesMargin(t *testing.T) {
+	cfg := startCluster(t, 0, "n1").locks["n1"].cfg
+	if margin := cfg.Lease - cfg.nodeLease(); margin < rowlocks.LeaseMargin {
+		t.Errorf("the margin is %s, want at least %s", margin, rowlocks.LeaseMargin)
 	}
 }
 

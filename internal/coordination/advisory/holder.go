@@ -134,6 +134,15 @@ func (h *Holder) LocksIntact() bool {
 	return !h.lost
 }
 
+// HasLease is like LocksIntact, but sends no request and may be called by any goroutine. It is also false while the node has yet
+// to find out whether the locks are lost.
+func (h *Holder) HasLease() bool {
+	l := h.locks
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !h.lost && elapsed.Since(l.lastContact) < l.cfg.nodeLease()
+}
+
 // Unlock releases the given locks.
 func (h *Holder) Unlock(locks ...Lock) {
 	l := h.locks

@@ -61,7 +61,8 @@ type Config struct {
 	Logger   *slog.Logger // if nil, log output is discarded
 }
 
-// nodeLease returns how long a node trusts its sessions' locks after its last contact with the leader.
+// nodeLease returns how long a node trusts its sessions' locks after its last contact with the leader. With the default
+// lease, it leaves rowlocks.LeaseMargin.
 func (c *Config) nodeLease() time.Duration { return c.Lease * 5 / 7 }
 
 // reportInterval returns the time between a node's periodic reports to the leader.

@@ -3,6 +3,7 @@ package rowlocks
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
@@ -100,6 +101,9 @@ func (t *Table) inherit(requests []*Request) {
 	for _, r := range requests {
 		t.enter(r)
 		t.grantOverHolders(r)
+		if r.by != nil { // its node may have checked the leases long before
+			r.by.confirmed = time.Time{}
+		}
 		switch {
 		case r.by == nil:
 			go func() {

@@ -43,6 +43,16 @@
 //  4. A commit presents its grant to every copy (Verify). A table rejects a grant that predates a copy (BeginCommit), and
 //     is not copied while a commit that it has accepted with such a grant is undecided.
 //
+// # Leased locks
+//
+// A transaction holds its table locks and advisory locks under leases of its node. A commit may be delayed for any time after the
+// node has checked them, so its lock grant stands for these locks too:
+//
+//  1. The node checks the leases after it has received the grant. They were thus valid after the table had met the transaction.
+//  2. The leader polls the nodes of its transactions. Each answer confirms the leases as of the time of the query (ConfirmLeases).
+//  3. The leader proposes a commit only within ConfirmationLifetime of one of these times, and otherwise asks the node first. No
+//     conflicting lock is granted until LeaseMargin after a lease has ended.
+//
 // # Reclaiming
 //
 // If a leader fails, the transactions give their own records of their locks to its successor before that grants any, as in the

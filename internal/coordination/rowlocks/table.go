@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
@@ -79,6 +80,7 @@ type lockOwner struct {
 	released      bool                  // all its locks are released, although objects may still list it
 	slow          bool                  // a command gave up waiting for it; see SkipHeld
 	writes        bool                  // it has made a request with Writes set
+	confirmed     time.Time             // see ConfirmLeases; zero if the locks are inherited
 	replaced      *idFilter             // the objects whose locks Escalate has replaced; nil if there are none
 }
 
@@ -278,7 +280,7 @@ func (t *Table) enter(r *Request) {
 	r.by = t.owners[r.Owner]
 	if r.by == nil {
 		// A transaction whose locks were revoked gets a new number here, and thus a grant that reveals the loss.
-		r.by = &lockOwner{id: r.Owner, number: t.tickets}
+		r.by = &lockOwner{id: r.Owner, number: t.tickets, confirmed: time.Now()}
 		if t.owners == nil {
 			t.owners = make(map[object.TransactionID]*lockOwner)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
@@ -43,9 +44,8 @@ type Claim struct {
 const (
 	// NodeLease is how long a node relies on its table locks without contact to the cluster. See Lease.
 	NodeLease = 4 * time.Second
-	// SilenceLimit is how long the others honor those locks. It also covers a commit that was in flight, whose row locks the
-	// leaders have revoked by then.
-	SilenceLimit = NodeLease + 2*time.Second
+	// SilenceLimit is how long the others honor those locks. It also covers a commit that a leader has just accepted.
+	SilenceLimit = NodeLease + rowlocks.LeaseMargin
 
 	// A claim expires claimLease after it was last received, which is after the lease of its owner's node has lapsed. Its owner
 	// resends it every claimRenewInterval.
@@ -58,6 +58,10 @@ type Lease interface {
 	// LeaseNumber returns a number that changes whenever that may have happened. A table lock is valid for as long as the number
 	// from before its request is current. The call waits briefly if the process has just been paused.
 	LeaseNumber() uint64
+	// IsCurrentLease reports whether LeaseNumber would return number. It does not wait.
+	IsCurrentLease(number uint64) bool
+	// RestoreLease tries to renew a lease that has lapsed, which reveals the missed claims. It returns false if that fails.
+	RestoreLease(context.Context) bool
 }
 
 // AnnounceFunc passes a claim to Locks.Claim on all nodes, and returns all their results.

@@ -62,7 +62,7 @@ func (c *committer) lockSpilled(ctx context.Context) (err error) {
 		return err
 	}
 	if !c.catalogs.Changed() || c.schema.catalogTxn.CancelsOut() {
-		return nil
+		return c.lockForLeases(ctx)
 	}
 	// Otherwise the escalations below would release the locks of new rows instead of replacing them by ranges.
 	c.locks.UnmarkInserted()
@@ -79,6 +79,18 @@ func (c *committer) lockSpilled(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+// lockForLeases gets a lock grant, so that a leader verifies the client's table locks and advisory locks. Only the rows of a bulk
+// load are written without locks. The commit needs a stronger lock on the chosen key anyway.
+func (c *committer) lockForLeases(ctx context.Context) error {
+	if !c.locks.HasExplicitLeases() || len(c.bulk.tables) == 0 {
+		return nil
+	}
+	table := c.bulk.tables[0]
+	i := slices.IndexFunc(c.bulk.spans, func(s command.Span) bool { return s.Start.Table() == table.ID })
+	key := []command.Span{command.ObjectSpan(c.bulk.spans[i].Start)}
+	return c.locks.LockRanges(ctx, c.mgr.Locks.LatestPartitions(table), key, command.ForKeyShare)
 }
 
 // lockInserted locks the new objects of a spilled table. The transaction holds the locks on its other writes already. A lock

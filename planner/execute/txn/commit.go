@@ -43,7 +43,7 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	c := t.newCommitter()
 	// A transaction that has only read has no effect that a table lock could protect, unless its client has asked for one.
 	if err == nil && (t.ChangesSchema() || c.hasWrites() || t.Locks.ClientRelies()) {
-		err = t.tables.Verify()
+		err = t.Locks.VerifyLeases(ctx)
 	}
 	switch {
 	case err != nil:

@@ -42,6 +42,9 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 	if len(t.Changes.tracked) > 0 {
 		return nil, 0
 	}
+	if t.Locks.HasExplicitLeases() || !t.Locks.HasLeases() { // the delegate cannot check this node's leases
+		return nil, 0
+	}
 	if t.revision != 0 { // the delegate would commit the rows with another xmin than the client has seen
 		return nil, 0
 	}

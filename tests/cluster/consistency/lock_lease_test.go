@@ -157,3 +157,114 @@ func TestCutOffNodeDelaysOthersOnce(t *testing.T) {
 		})
 	}
 }
+
+// A commit is on its way while its node loses the lease, and a rival takes the lock. A bulk load has no row lock that a leader
+// could revoke.
+func TestDelayedCommitVerifiesLocks(t *testing.T) {
+	for lockName, lock := range map[string]string{
+		"table": "LOCK TABLE guard IN SHARE UPDATE EXCLUSIVE MODE", "advisory": "SELECT pg_advisory_xact_lock(1)",
+	} {
+		for name, write := range map[string]string{
+			"update":    "UPDATE log SET n = 1 WHERE id = 0",
+			"bulk load": "INSERT INTO log SELECT g, 1, repeat('x', 100000) FROM generate_series(1, 200) g",
+		} {
+			t.Run(lockName+", "+name, func(t *testing.T) {
+				testcluster.Run(t, func(t *testing.T) { testDelayedCommit(t, "BEGIN; "+lock, write) })
+			})
+		}
+	}
+}
+
+func testDelayedCommit(t *testing.T, begin, write string) {
+	c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+	c.Settle()
+	away, rival := c.Others(c.Leader(1))[0], harness.Connect(t, c.Leader(1))
+	harness.MustExec(t, rival, `CREATE TABLE guard (id int PRIMARY KEY);
+		CREATE TABLE log (id int PRIMARY KEY, n int, filler text); INSERT INTO log VALUES (0, 0)`)
+	holder := harness.Connect(t, away)
+	harness.MustExec(t, holder, "SET ssmr.delegation = off")
+	harness.MustExec(t, holder, begin+"; "+write)
+	pause := c.PauseAt("before Prepare")
+	var committing sync.WaitGroup
+	committing.Go(func() { _, _ = holder.Exec(t.Context(), "COMMIT") })
+	if n := pause.Wait(); n != away {
+		t.Fatalf("%s has reached the step", n.Name)
+	}
+	c.Network.Split(away.Name)
+	harness.MustExec(t, rival, begin+"; COMMIT")
+	c.Network.Heal(false)
+	time.Sleep(2 * time.Second)
+	pause.Resume()
+	committing.Wait()
+	time.Sleep(2 * time.Second) // the commit of a terminated session may still be in flight
+	var n int
+	if err := rival.QueryRow(t.Context(), "SELECT max(n) FROM log").Scan(&n); err != nil || n != 0 {
+		t.Errorf("the row has %d, %v after the holder has lost its lock, want 0", n, err)
+	}
+	harness.MustExec(t, rival, begin+"; "+write+"; COMMIT")
+}
+
+// A commit with deferred checks is delegated, but only the session's node knows of its lease.
+func TestDelegatedCommitVerifiesLocks(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+		c.Settle()
+		away, rival := c.Others(c.Leader(1))[0], harness.Connect(t, c.Leader(1))
+		harness.MustExec(t, rival, `CREATE TABLE guard (id int PRIMARY KEY);
+			CREATE TABLE tree (id int PRIMARY KEY, parent int REFERENCES tree DEFERRABLE INITIALLY DEFERRED)`)
+		holder := harness.Connect(t, away)
+		harness.MustExec(t, holder, "SET ssmr.delegation = always")
+		harness.MustExec(t, holder, "BEGIN; LOCK TABLE guard IN ROW EXCLUSIVE MODE")
+		c.Network.Split(away.Name)
+		harness.MustExec(t, rival, "BEGIN; LOCK TABLE guard")
+		c.Network.Heal(false)
+		time.Sleep(5 * time.Second)
+		if _, err := holder.Exec(t.Context(), "INSERT INTO tree VALUES (1, 1); COMMIT"); harness.SQLState(err) != "40001" {
+			t.Errorf("the former holder's commit returns %v, want 40001", err)
+		}
+		harness.MustExec(t, rival, "COMMIT")
+	})
+}
+
+// A node that has been cut off grants weak locks before it learns of the claim that it has missed.
+func TestLockAfterLapseIsVerified(t *testing.T) {
+	for name, test := range map[string]struct {
+		lock  string
+		delay time.Duration // until the commit
+	}{
+		"query":      {"SELECT FROM guard", 0},
+		"long query": {"SELECT FROM guard", 5 * time.Second},
+		"LOCK TABLE": {"LOCK TABLE guard IN ROW EXCLUSIVE MODE", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { testLockAfterLapse(t, test.lock, test.delay) })
+		})
+	}
+}
+
+func testLockAfterLapse(t *testing.T, lock string, delay time.Duration) {
+	c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+	c.Settle()
+	away, rival := c.Others(c.Leader(1))[0], harness.Connect(t, c.Leader(1))
+	harness.MustExec(t, rival, "CREATE TABLE guard (id int PRIMARY KEY); CREATE TABLE log (n int)")
+	holder := harness.Connect(t, away)
+	harness.MustExec(t, holder, "SET lock_timeout = '2s'")
+	for phase := range 5 { // of the renewals and the reconnection
+		harness.MustExec(t, holder, "BEGIN; "+lock+"; INSERT INTO log VALUES (0); COMMIT")
+		c.Network.Split(away.Name)
+		harness.MustExec(t, rival, "BEGIN; LOCK TABLE guard")
+		time.Sleep(10 * time.Second)
+		time.AfterFunc(time.Duration(phase)*time.Second/8, func() { c.Network.Heal(true) })
+		_, err := holder.Exec(t.Context(), "BEGIN; "+lock)
+		if err == nil {
+			time.Sleep(delay)
+			_, err = holder.Exec(t.Context(), "INSERT INTO log VALUES (1); COMMIT")
+		}
+		if code := harness.SQLState(err); code != "40001" && code != "55P03" && code != "57P03" {
+			t.Errorf("phase %d: the second holder gets %v, want it to fail", phase, err)
+		}
+		harness.MustExec(t, holder, "ROLLBACK")
+		harness.MustExec(t, rival, "COMMIT")
+		time.Sleep(10 * time.Second)
+	}
+}

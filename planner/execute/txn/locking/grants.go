@@ -89,6 +89,10 @@ func (l *Rows) AttachGrants(ctx context.Context, parts []command.ParticipantPart
 			return nil, err
 		}
 	}
+	// This check follows all lock requests, because a leader counts a transaction's first request as a confirmation of its leases.
+	if err := l.VerifyLeases(ctx); err != nil {
+		return nil, err
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for p, grant := range l.grants {
@@ -158,7 +162,7 @@ func errLocksLost() *pgerror.Error {
 		WithHint(txnstate.RetryHint)
 }
 
-// Reclaim implements rowlocks.Reclaimer. It is the only method that another goroutine calls. A lock must be recorded before its
+// Reclaim implements rowlocks.Reclaimer. Another goroutine calls it. A lock must be recorded before its
 // grant, so that Reclaim never replaces the grant of a lock that it has not listed.
 func (l *Rows) Reclaim(c *rowlocks.Checkpoint, grant command.LockGrant) (list []*rowlocks.Request) {
 	l.mu.Lock()

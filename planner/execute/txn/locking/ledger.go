@@ -12,7 +12,7 @@ import (
 
 // ledger is the record of a transaction's locks in partitions. It sends no requests.
 type ledger struct {
-	// mu excludes Reclaim. It is held to use grants, and to change objects, alsoIn and spans.
+	// mu excludes Reclaim and HasLeases. It is held to use grants, and to change objects, alsoIn and spans.
 	mu sync.Mutex
 
 	owner    object.TransactionID // zero until the transaction first needs an id

@@ -13,7 +13,7 @@
 //
 // A leader can lose its locks. Each answer therefore has a lock grant, which stays the same for as long as the transaction's
 // locks on that leader last. If a grant changes, or a partition rejects it at commit, the transaction fails with 40001. So it
-// does if the node's lease on its table locks has lapsed.
+// does if the lease of its table locks or advisory locks has lapsed, which the leaders also verify.
 //
 // A nil *Tables stands for a statement outside a transaction. The functions that accept it say so. Rows and Tables must be
 // used by one goroutine.

@@ -32,6 +32,7 @@ type Rows struct {
 
 	timeout    time.Duration // lock_timeout of the latest statement
 	escalation escalationState
+	leases     leases
 	// savepoints holds the result of Count at each savepoint.
 	savepoints []int
 	// keptForRestart marks the first lock that a statement keeps when it is restarted, or is 0.

@@ -36,9 +36,7 @@ type Tables struct {
 	marks        []int                  // the first epoch of each savepoint
 	ranges       map[tableRange]int     // the range locks, with their epochs
 	related      []delegation.TableLock // see Related
-	lease        uint64                 // the node's lease number at the first request, if isLeased
-	isLeased     bool
-	lastSequence object.OID // saves locking the same sequence for each row
+	lastSequence object.OID             // saves locking the same sequence for each row
 }
 
 // NewTables returns the table locks of the transaction that has rows. holdsAdvisoryLocks may be nil.
@@ -70,19 +68,9 @@ func (tl *Tables) lockRequest(locks ...tablelocks.Lock) tablelocks.Request {
 	r := tablelocks.Request{Waiter: tl, Locks: locks}
 	if tl != nil && !tl.state.Ended {
 		r.By, r.Epoch = tl.rows.Owner(), tl.epoch
-		if lease := tl.mgr.deps.Lease; lease != nil && !tl.isLeased {
-			tl.lease, tl.isLeased = lease.LeaseNumber(), true
-		}
+		tl.rows.noteTableLock()
 	}
 	return r
-}
-
-// Verify fails the transaction if another one may have been granted a lock that conflicts with its table locks. It sends no request.
-func (tl *Tables) Verify() error {
-	if tl.isLeased && tl.mgr.deps.Lease.LeaseNumber() != tl.lease {
-		return tl.rows.lose()
-	}
-	return nil
 }
 
 // weakLocksOf returns the table locks of a query or DML statement that have weak modes.
@@ -296,7 +284,7 @@ func (tl *Tables) LockExplicitly(ctx context.Context, table *catalog.Table, mode
 	r, wanted := tl.lockRequest(tablelocks.Lock{Table: table.ID, Mode: mode}), []TableLock{{table, mode}}
 	r.NoWait = noWait
 	r.Explicit = true
-	tl.rows.clientRelies = true
+	tl.rows.noteExplicitTableLock()
 	if mode.IsWeak() {
 		return tl.mgr.tableLocks.Use(ctx, r)
 	}
