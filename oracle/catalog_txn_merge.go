@@ -168,15 +168,15 @@ func (c *changeScope) dependsOn(other *changeScope) bool {
 	return false
 }
 
-// conflictsWithEnumRename reports whether a table or domain could be left with an enum label that no longer exists. Renaming a
-// label rewrites only the tables and domains that the renaming transaction can see. next is public with the steps applied.
+// conflictsWithEnumRename reports whether a table or domain could be left with a stored label that no longer exists. A rename
+// that rewrites tables and domains changes only those that its transaction can see. next is public with the steps applied.
 func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
 	return d.mayUseRenamedLabel(d.published, public, public, next) || d.mayUseRenamedLabel(public, next, d.published, public)
 }
 
 // mayUseRenamedLabel reports whether the changes from before to after may use a label that differs between original and renamed.
 func (d *CatalogTxn) mayUseRenamedLabel(original, renamed, before, after *catalog.Snapshot) bool {
-	if !renamed.Relabelled(original) {
+	if !renamed.StoredLabelChanged(original) {
 		return false
 	}
 	databaseOf := after.ForDatabase(0).DatabaseOf

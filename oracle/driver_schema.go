@@ -188,6 +188,9 @@ func wholeTableSpan(t object.TableID) []command.Span {
 // layout, see command.Read.Layout.
 func (d *driver) scan(ctx context.Context, p, layout object.PartitionID, t *catalog.Table, program *command.PushdownExpr, limit int64, rows func(rows [][]byte) (bool, error)) error {
 	read := &command.Read{Table: t.ID, Schema: t.Version, Spans: wholeTableSpan(t.ID), PushdownExpr: command.EncodePushdownExpr(program), Limit: limit, Layout: layout}
+	labels := catalog.LabelSet{Catalog: d.machine.Snapshot()}
+	program.AddLabels(&labels)
+	read.Context.Format = labels.Labels.AddTo("")
 	chunk, err := d.partitions.Read(ctx, p, read)
 	for {
 		switch {

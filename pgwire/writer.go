@@ -126,7 +126,7 @@ func (w *messageWriter) dataRow(ctx context.Context, values []datum.Datum, cols 
 		if formatOf(formats, i) == 0 {
 			b = datum.AppendTextMetered(b, v, cols[i].Type, f, meter)
 		} else {
-			b = datum.AppendBinaryMetered(b, *v, cols[i].Type, meter)
+			b = datum.AppendBinaryMetered(b, f.WithLabels(*v, cols[i].Type), cols[i].Type, meter)
 		}
 		if err := datum.ChargeBytes(meter, len(b)-at); err != nil {
 			return err

@@ -92,6 +92,7 @@ func (s *Snapshot) Composite(t datum.Type) *datum.Composite {
 	if slices.ContainsFunc(fields, func(f Column) bool { return f.Domain != nil }) {
 		c.Check = func(values []datum.Datum) error {
 			env := &expr.Env{}
+			env.Format = &datum.Format{Labels: s}
 			env.LimitWork(domainCheckWork)
 			for i := range fields {
 				if err := fields[i].CheckDomain(env, values[i]); err != nil {

@@ -21,6 +21,28 @@ type Enum struct {
 type EnumValue struct {
 	SortKey int64  `json:"place"`
 	Label   string `json:"label"`
+	// Stored is the label in rows, keys and constants, if Renamed is set. Otherwise they have Label.
+	Stored  string `json:"stored,omitempty"`
+	Renamed bool   `json:"renamed,omitempty"`
+}
+
+// Datum returns the value as it is stored.
+func (v EnumValue) Datum() datum.Datum { return datum.NewEnum(v.SortKey, v.storedLabel()) }
+
+func (v EnumValue) storedLabel() string {
+	if v.Renamed {
+		return v.Stored
+	}
+	return v.Label
+}
+
+// WithLabel returns the value with another label and the same stored form. That requires format.StoredLabels.
+func (v EnumValue) WithLabel(label string) EnumValue {
+	next := EnumValue{SortKey: v.SortKey, Label: label}
+	if stored := v.storedLabel(); stored != label {
+		next.Stored, next.Renamed = stored, true
+	}
+	return next
 }
 
 // sortKeyGap is the default distance between the sort keys of adjacent enum values.
@@ -30,7 +52,7 @@ const sortKeyGap = 1 << 32
 func NewEnum(labels []string) *Enum {
 	e := &Enum{Values: make([]EnumValue, len(labels))}
 	for i, label := range labels {
-		e.Values[i] = EnumValue{int64(i+1) * sortKeyGap, label}
+		e.Values[i] = EnumValue{SortKey: int64(i+1) * sortKeyGap, Label: label}
 	}
 	return e
 }
@@ -51,7 +73,7 @@ func (e *Enum) Insert(at int, label string) bool {
 			return false
 		}
 	}
-	e.Values = slices.Insert(slices.Clone(e.Values), at, EnumValue{place, label})
+	e.Values = slices.Insert(slices.Clone(e.Values), at, EnumValue{SortKey: place, Label: label})
 	return true
 }
 
@@ -60,21 +82,21 @@ func (e *Enum) Find(label string) int {
 	return slices.IndexFunc(e.Values, func(v EnumValue) bool { return v.Label == label })
 }
 
-// label returns the label of the value with the given sort key, or false if there is none.
-func (e *Enum) label(place int64) (string, bool) {
+// value returns the value with the given sort key, or false if there is none.
+func (e *Enum) value(place int64) (EnumValue, bool) {
 	if at, found := slices.BinarySearchFunc(e.Values, place, func(v EnumValue, place int64) int { return cmp.Compare(v.SortKey, place) }); found {
-		return e.Values[at].Label, true
+		return e.Values[at], true
 	}
-	return "", false
+	return EnumValue{}, false
 }
 
-// Relabel returns v, which is an enum value or an array of them, with the enum's current labels. It also reports
+// Relabel returns v, which is an enum value or an array of them, with the enum's stored labels. It also reports
 // whether any label changed.
 func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	switch v.Kind() {
 	case datum.KindEnum:
-		if label, found := e.label(v.EnumOrder()); found && label != v.Text() {
-			return datum.NewEnum(v.EnumOrder(), label), true
+		if now, found := e.value(v.EnumOrder()); found && now.storedLabel() != v.Text() {
+			return now.Datum(), true
 		}
 	case datum.KindArray:
 		a := v.Array()
@@ -91,12 +113,21 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 
 // Relabelled reports whether any enum value has been renamed since the snapshot old.
 func (s *Snapshot) Relabelled(old *Snapshot) bool {
+	return s.anyLabelDiffers(old, func(v EnumValue) string { return v.Label })
+}
+
+// StoredLabelChanged reports whether a rename since the snapshot old has rewritten the stored copies of an enum value.
+func (s *Snapshot) StoredLabelChanged(old *Snapshot) bool {
+	return s.anyLabelDiffers(old, EnumValue.storedLabel)
+}
+
+func (s *Snapshot) anyLabelDiffers(old *Snapshot, label func(EnumValue) string) bool {
 	for was, d := range persistent.Diff(old.Definitions, s.Definitions) {
 		if d == nil || d.Enum == nil || was == nil || was.Enum == nil {
 			continue
 		}
 		for _, v := range was.Enum.Values {
-			if label, found := d.Enum.label(v.SortKey); !found || label != v.Label {
+			if now, found := d.Enum.value(v.SortKey); !found || label(now) != label(v) {
 				return true
 			}
 		}
@@ -154,7 +185,7 @@ func (s *Snapshot) EnumValues(t datum.Type) (name string, values []datum.Datum) 
 	}
 	values = make([]datum.Datum, len(d.Enum.Values))
 	for i, v := range d.Enum.Values {
-		values[i] = datum.NewEnum(v.SortKey, v.Label)
+		values[i] = v.Datum()
 	}
 	return d.Name, values
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // TableMap holds descriptors by their IDs.
@@ -32,6 +33,7 @@ type Objects struct {
 	tableIndex      termIndex[object.TableID]
 	definitionIndex termIndex[object.OID]
 	overloads       persistent.Map[QualifiedName, []*Definition] // in OID order
+	renamedValues   persistent.Map[object.OID, []datum.Datum]    // see RenamedValues
 }
 
 // TableByOID returns the table with the given OID, or nil if there is none.
@@ -104,6 +106,7 @@ func (o *Objects) PutDefinition(d *Definition) {
 	o.Definitions.Set(d.OID, d)
 	o.DefinitionOIDs.Set(d.FullName(), d.OID)
 	o.definitionIndex.set(d.OID, d.terms())
+	o.listRenamedValues(d)
 	if name, ok := d.overloadedName(); ok {
 		list := append(o.Overloads(name), d)
 		slices.SortFunc(list, compareDefinitions)
@@ -120,8 +123,9 @@ func (o *Objects) RemoveDefinition(id object.OID) {
 	}
 }
 
-// unlistDefinition removes the names of d.
+// unlistDefinition removes the names and the labels of d.
 func (o *Objects) unlistDefinition(d *Definition) {
+	o.renamedValues.Delete(d.OID)
 	if o.DefinitionOIDs.Get(d.FullName()) == d.OID {
 		o.DefinitionOIDs.Delete(d.FullName())
 	}

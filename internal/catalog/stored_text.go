@@ -102,7 +102,7 @@ func (u NameReference) InQuery(s *Snapshot, tables []ReferencedTable) string {
 		return expr.QuoteIdent(s.SchemaName(schema)) + "." + expr.QuoteIdent(name)
 	}
 	if c := u.Constant(); c != nil {
-		return sqlquote.Literal(datum.TextOf(s.CurrentValue(c.Value, c.Typ), c.Typ, nil))
+		return sqlquote.Literal(datum.TextOf(s.CurrentValue(c.Value, c.Typ), c.Typ, &datum.Format{Labels: s}))
 	}
 	if u.Arbiter != 0 {
 		return expr.QuoteIdent(s.TableByOID(tables[u.Name].Table).ArbiterName(u.Arbiter))
@@ -155,7 +155,7 @@ func (t *Table) ArbiterName(id object.OID) string {
 // ValuesHoldNames reports whether the text of a value of type t can change with the catalog.
 func ValuesHoldNames(t datum.Type) bool { return t.IsEnum() || expr.ValuesHoldOIDs(t) }
 
-// CurrentValue returns a stored value of type t with the current labels of its enums. A composite value gets NULL for each field
+// CurrentValue returns a stored value of type t with the stored labels that its enums have now. A composite value gets NULL for each field
 // that its type has gained.
 func (s *Snapshot) CurrentValue(v datum.Datum, t datum.Type) datum.Datum {
 	switch d := s.Type(t); {

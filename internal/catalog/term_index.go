@@ -30,6 +30,8 @@ const (
 	hasGroupName                      // oid and name are the schema and the PlacementGroup.Name
 	isExtension                       // name is that of an extension
 	copiesChecks                      // oid is a domain whose constraints the descriptor has copied
+	hasUnboundText                    // see View.Bound
+	derivesFromLabels                 // see Snapshot.DerivesFromLabels
 )
 
 func compareTerms(a, b term) int {
@@ -125,6 +127,10 @@ func (t *Table) terms() []term {
 		l.addOIDs(g.Function, g.From)
 		l.addCondition(g.When)
 	}
+	if t.derivesFromLabels() {
+		l = append(l, term{kind: derivesFromLabels})
+	}
+	l.addTexts(t.Texts())
 	if t.Shadow {
 		return slices.DeleteFunc(l, func(x term) bool { return x.kind == uses })
 	}
@@ -159,6 +165,7 @@ func (d *Definition) terms() []term {
 		for _, statement := range d.Routine.Body.Each() {
 			l.addView(statement)
 		}
+		l.addTexts(d.Routine.Texts())
 	}
 	return l
 }
@@ -199,6 +206,12 @@ func (l *termList) addCondition(c *StoredExpr) {
 	if c != nil {
 		l.addExpr(c.Expr)
 		l.addView(c.Source())
+	}
+}
+
+func (l *termList) addTexts(texts []StoredText) {
+	if slices.ContainsFunc(texts, func(text StoredText) bool { return !text.Bound }) {
+		*l = append(*l, term{kind: hasUnboundText})
 	}
 }
 

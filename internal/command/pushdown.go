@@ -54,10 +54,27 @@ type PushdownExpr struct {
 // Reads returns the columns that Filter, Project, GroupBy, Joins and Aggregates refer to.
 func (p *PushdownExpr) Reads() datum.ColumnSet {
 	used := make(map[int]bool)
+	p.eachReadExpr(func(e expr.Expr) { expr.Columns(e, used) })
+	return datum.ColumnSetOf(used)
+}
+
+// AddLabels adds the enums in all expressions of p to a set.
+func (p *PushdownExpr) AddLabels(set *catalog.LabelSet) {
+	p.eachReadExpr(set.AddExpr)
+	set.AddExpr(p.ConflictFilter)
+	for _, s := range p.Set {
+		set.AddExpr(s.Value)
+	}
+	for _, c := range p.Checks {
+		set.AddExpr(c.Cond)
+	}
+}
+
+func (p *PushdownExpr) eachReadExpr(visit func(expr.Expr)) {
 	refer := func(list ...expr.Expr) {
 		for _, e := range list {
 			if e != nil {
-				expr.Columns(e, used)
+				visit(e)
 			}
 		}
 	}
@@ -73,7 +90,6 @@ func (p *PushdownExpr) Reads() datum.ColumnSet {
 	for _, a := range p.Aggregates {
 		refer(a.Exprs()...)
 	}
-	return datum.ColumnSetOf(used)
 }
 
 // ReadsSystemColumns reports whether Reads includes a system column of t, whose columns start at position base.

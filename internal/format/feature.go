@@ -193,6 +193,10 @@ var LargeCatalogs = Feature{14}
 // catalog.ColumnDomain.Epoch and catalog.Domain.Validations.
 var DomainReferences = Feature{14}
 
+// StoredLabels lets an enum value keep its stored label when it is renamed. It adds catalog.EnumValue.Stored, and the renamed
+// values in command.EvalContext.Format.
+var StoredLabels = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -103,7 +103,7 @@ func (req *GroupRequest) keyIn(t *catalog.Table, f *datum.Format) (_ object.ID, 
 			return "", "", err
 		}
 		key = append(key, value)
-		texts = append(texts, string(datum.AppendText(nil, value, typ, nil)))
+		texts = append(texts, string(datum.AppendText(nil, f.WithLabels(value, typ), typ, nil)))
 	}
 	id, err := plan.PlacementGroupID(t, key)
 	return id, req.label(texts), err

@@ -200,6 +200,9 @@ func New(ctx context.Context, c Config) *Binder {
 	if c.Format != nil {
 		exprs.format = *c.Format
 	}
+	if c.Catalog != nil && c.Catalog.HasRenamedValues() {
+		exprs.format.Labels = c.Catalog
+	}
 	exprs.format.Meter, exprs.format.Reserve = budget, budget.reserveConstant
 	config.Format, exprs.literals = &exprs.format, expr.NewLiteralParser(&exprs.format)
 	return b

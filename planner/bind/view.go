@@ -121,7 +121,7 @@ func (b *viewBinder) formatOf(v *catalog.View) (f *datum.Format, err error) {
 func (b *viewBinder) storedTextFormat() *datum.Format {
 	f := &datum.Format{}
 	if b.config.Format != nil {
-		f.Names = b.config.Format.Names
+		f.Names, f.Labels = b.config.Format.Names, b.config.Format.Labels
 	}
 	if checked, ok := f.Names.(interface{ Stored() datum.CatalogNames }); ok { // readers need no USAGE on the schemas that the text names
 		f.Names = checked.Stored()

@@ -89,6 +89,7 @@ func (w *Writer) appendBinary(b []byte, row []datum.Datum) []byte {
 			continue
 		}
 		at := len(b)
+		v = w.Format.WithLabels(v, w.Columns[i].Type)
 		if b = datum.AppendBinaryMetered(append(b, 0, 0, 0, 0), v, w.Columns[i].Type, w.Meter); datum.ChargeBytes(w.Meter, len(b)-at) != nil {
 			return b
 		}

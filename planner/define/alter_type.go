@@ -431,6 +431,9 @@ type qualifiedNames struct {
 	snap               *catalog.Snapshot
 }
 
+// RenamedValues implements datum.CatalogNames.
+func (n qualifiedNames) RenamedValues(t datum.Type) []datum.Datum { return n.snap.RenamedValues(t) }
+
 // NameOf implements datum.CatalogNames for types and collations. Other objects are printed as OIDs.
 func (n qualifiedNames) NameOf(alias datum.Type, oid uint32) string {
 	switch t := (datum.Type{OID: oid, Mod: -1}); {

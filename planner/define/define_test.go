@@ -39,6 +39,7 @@ func TestGolden(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(s.Close)
+		out.session = s
 		return func(_ *datadriven.TestData, sql string) ([]string, error) {
 			texts, err := s.Split(t.Context(), sql)
 			if err != nil {
@@ -57,6 +58,7 @@ func TestGolden(t *testing.T) {
 
 // output collects the notices and rows of a statement.
 type output struct {
+	session session.Session
 	lines   []string
 	columns []session.Column
 }
@@ -76,7 +78,7 @@ func (o *output) Row(values []datum.Datum) error {
 	cells := make([]string, len(values))
 	for i, v := range values {
 		if cells[i] = "NULL"; !v.IsNull() {
-			cells[i] = datum.TextOf(v, o.columns[i].Type, nil)
+			cells[i] = datum.TextOf(v, o.columns[i].Type, o.session.Format())
 		}
 	}
 	o.lines = append(o.lines, strings.Join(cells, " | "))

@@ -126,9 +126,6 @@ func (b *binder) alterType(s *ast.AlterType) (*plan.Plan, error) {
 	case old.Enum == nil:
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s is not an enum", old.Name)
 	case s.From != nil:
-		if _, err := b.tablesToRewrite(old, false); err != nil {
-			return nil, err
-		}
 		p.Root, err = b.renameEnumValue(next, *s.From, *s.To)
 		return p, err
 	default:

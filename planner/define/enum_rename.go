@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -12,13 +14,16 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// enumRenamer implements ALTER TYPE ... RENAME VALUE. A stored enum value includes its label, so everything that
-// contains the value is rewritten: rows, and the expressions of tables and domains. Stored
-// text looks up its labels when it is bound, provided that it is catalog.View.Bound.
+// enumRenamer implements ALTER TYPE ... RENAME VALUE. Normally the value keeps its stored label, and only the type changes.
+//
+// The stored label must change if some node would not look up the new one, or if a table stores data that is computed from it.
+// Everything that contains the value is then rewritten: rows, and the expressions of tables and domains. Stored text looks up
+// its labels when it is bound, provided that it is catalog.View.Bound.
 type enumRenamer struct {
 	*binder
 	enum     *catalog.Definition // the definition with the new label
-	old, new *expr.Const         // the value with its old and new label; they compare equal
+	rewrites bool                // the stored label changes
+	old, new *expr.Const         // the value with its old and new stored label; they compare equal
 	found    bool                // the current table or domain may contain the value
 }
 
@@ -34,26 +39,47 @@ func (b *binder) renameEnumValue(d catalog.Definition, from, to string) (*plan.C
 	case d.Enum.Find(to) >= 0:
 		return nil, pgerror.New(pgerror.DuplicateObject, "enum label %q already exists", to)
 	}
+	snap, was := b.Config.Catalog, d.Enum.Values[at]
+	r := &enumRenamer{binder: b, enum: &d, rewrites: !snap.Cluster.Has(format.StoredLabels) || snap.DerivesFromLabels(d.OID)}
+	next := was.WithLabel(to)
+	tables, definitions := snap.WithUnboundTexts()
+	if r.rewrites {
+		if _, err := b.tablesToRewrite(&d, false); err != nil {
+			return nil, err
+		}
+		next = catalog.EnumValue{SortKey: was.SortKey, Label: to}
+		tables, definitions = valuesByKey(snap.Tables), valuesByKey(snap.Definitions)
+	}
 	d.Enum = &catalog.Enum{Values: slices.Clone(d.Enum.Values)}
-	d.Enum.Values[at].Label = to
-	place, typ := d.Enum.Values[at].SortKey, datum.Type{OID: uint32(d.OID), Mod: -1}
-	r := &enumRenamer{binder: b, enum: &d, old: expr.NewConst(datum.NewEnum(place, from), typ), new: expr.NewConst(datum.NewEnum(place, to), typ)}
+	d.Enum.Values[at] = next
+	typ := datum.Type{OID: uint32(d.OID), Mod: -1}
+	r.old, r.new = expr.NewConst(was.Datum(), typ), expr.NewConst(next.Datum(), typ)
 
-	snap := b.Config.Catalog
 	out := &plan.TypeRewrite{Catalog: snap.Version}
-	for _, id := range slices.Sorted(snap.Definitions.Keys()) {
-		if err := cmp.Or(r.domain(*snap.Definitions.Get(id), &out.Domains), r.routine(*snap.Definitions.Get(id), &out.Domains)); err != nil {
+	for _, x := range definitions {
+		if err := cmp.Or(r.domain(*x, &out.Domains), r.routine(*x, &out.Domains)); err != nil {
 			return nil, err
 		}
 	}
-	for _, id := range slices.Sorted(snap.Tables.Keys()) {
-		if t := snap.Tables.Get(id); snap.SchemaByID(t.Schema) != nil { // in the current database
+	for _, t := range tables {
+		if snap.SchemaByID(t.Schema) != nil { // in the current database
 			if err := r.table(t, out); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}, TypeRewrite: out}, nil
+	change := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}}}
+	if r.rewrites || len(out.Tables)+len(out.Domains.Set) > 0 {
+		change.TypeRewrite = out
+	}
+	return change, nil
+}
+
+func valuesByKey[K cmp.Ordered, V any](m persistent.Map[K, V]) (list []V) {
+	for _, key := range slices.Sorted(m.Keys()) {
+		list = append(list, m.Get(key))
+	}
+	return list
 }
 
 // domain relabels the renamed enum value in the default and the check constraints of d, if d is a domain. If the
@@ -84,7 +110,7 @@ func (r *enumRenamer) table(t *catalog.Table, out *plan.TypeRewrite) error {
 		return err
 	}
 	for _, k := range t.ForeignKeys {
-		if slices.ContainsFunc(k.Columns, func(i int) bool { return r.isEnumType(t.Columns[i].Type) }) {
+		if r.rewrites && slices.ContainsFunc(k.Columns, func(i int) bool { return r.isEnumType(t.Columns[i].Type) }) {
 			out.Keys = append(out.Keys, k.OID)
 		}
 	}
@@ -103,7 +129,7 @@ func (r *enumRenamer) isEnumType(t datum.Type) bool { return catalog.UserTypeOID
 
 // rewriteRows schedules a rewrite of the rows that contain the value.
 func (r *enumRenamer) rewriteRows(a *tableAlterer) error {
-	if a.table.IsView() {
+	if !r.rewrites || a.table.IsView() {
 		return nil
 	}
 	var has []expr.Expr

@@ -310,7 +310,7 @@ func pgAttribute(r *rowEmitter) {
 			r.set("attcacheoff", integer(-1))
 			r.set("attnotnull", datum.NewBool(a.notNull))
 			r.set("atthasdef", datum.NewBool(a.hasDefault))
-			if value, ok := a.missingValue(); ok {
+			if value, ok := a.missingValue(r.Snapshot); ok {
 				r.set("atthasmissing", yes)
 				r.set("attmissingval", value)
 			}
@@ -354,7 +354,7 @@ func pgAttribute(r *rowEmitter) {
 // missingValue returns an array whose element is the column's value in the rows that are older than the column. Change capture tools
 // read it, because a stream has no changes for those rows. PostgreSQL uses anyarray, but a column in ssmr has one type, so the
 // element is text.
-func (a *attribute) missingValue() (datum.Datum, bool) {
+func (a *attribute) missingValue(labels datum.Labels) (datum.Datum, bool) {
 	if a.missing == nil || a.dropped {
 		return datum.Null, false
 	}
@@ -362,7 +362,7 @@ func (a *attribute) missingValue() (datum.Datum, bool) {
 	if err != nil || value.IsNull() {
 		return datum.Null, false
 	}
-	element := datum.TextOf(value, a.typ, nil)
+	element := datum.TextOf(value, a.typ, &datum.Format{Labels: labels})
 	if a.typ.Is(datum.Bool) { // as to_json shows a boolean
 		element = strconv.FormatBool(value.Bool())
 	}

@@ -49,22 +49,22 @@ func (r *rowEmitter) columnStatistics(t datum.Type, c *statistics.Column, count 
 		for i, v := range c.Common {
 			values[i], frequencies[i] = v.Value, datum.NewFloat(float64(float32(v.Share)))
 		}
-		r.set("most_common_vals", arrayText(t, values))
+		r.set("most_common_vals", r.arrayText(t, values))
 		r.set("most_common_freqs", datum.NewArray(datum.Float4, frequencies))
 	}
 	if len(c.Bounds) > 0 {
-		r.set("histogram_bounds", arrayText(t, c.Bounds))
+		r.set("histogram_bounds", r.arrayText(t, c.Bounds))
 	}
 }
 
 // arrayText formats values as the text of an array. PostgreSQL uses anyarray here, but a column in ssmr cannot hold
 // arrays of different types.
-func arrayText(t datum.Type, values []datum.Datum) datum.Datum {
+func (s *Source) arrayText(t datum.Type, values []datum.Datum) datum.Datum {
 	array, ok := t.WithMod(-1).Array()
 	if !ok {
 		return datum.Null
 	}
-	return datum.NewText(string(datum.AppendText(nil, datum.NewArray(t.WithMod(-1), values), array, nil)))
+	return datum.NewText(string(datum.AppendText(nil, datum.NewArray(t.WithMod(-1), values), array, &datum.Format{Labels: s})))
 }
 
 // tableStatistics sets the size of a table or an index at the time that the table was last sampled.

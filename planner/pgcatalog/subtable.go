@@ -82,7 +82,7 @@ func (r *rowEmitter) setHierarchy(c *classRow) {
 	r.set("relispartition", datum.NewBool(r.isPartition(c)))
 	r.set("relhassubclass", datum.NewBool(r.HasSubtables(t) && (c.kind == tableKind || t.Division != nil)))
 	if c.kind == tableKind && t.HasBound() {
-		r.set("relpartbound", text(boundText(t.Subtable.Bound)))
+		r.set("relpartbound", text(r.boundText(t.Subtable.Bound)))
 	}
 	switch {
 	case t.Division == nil:
@@ -97,11 +97,11 @@ func (r *rowEmitter) setHierarchy(c *classRow) {
 }
 
 // boundText returns the FOR VALUES clause of a bound. Its literals do not depend on the session's settings.
-func boundText(b *catalog.Bound) string {
+func (s *Source) boundText(b *catalog.Bound) string {
 	list := func(values []catalog.BoundValue) string {
 		texts := make([]string, len(values))
 		for i, v := range values {
-			texts[i] = boundValueText(v)
+			texts[i] = s.boundValueText(v)
 		}
 		return "(" + strings.Join(texts, ", ") + ")"
 	}
@@ -116,7 +116,7 @@ func boundText(b *catalog.Bound) string {
 	return "FOR VALUES FROM " + list(b.From) + " TO " + list(b.To)
 }
 
-func boundValueText(v catalog.BoundValue) string {
+func (s *Source) boundValueText(v catalog.BoundValue) string {
 	x, _ := expr.Decode(v.Const)
 	c, ok := x.(*expr.Const)
 	switch {
@@ -129,7 +129,7 @@ func boundValueText(v catalog.BoundValue) string {
 	case c.Typ.Is(datum.Bool):
 		return strconv.FormatBool(c.Value.Bool())
 	}
-	written := datum.TextOf(c.Value, c.Typ, nil)
+	written := datum.TextOf(c.Value, c.Typ, &datum.Format{Labels: s})
 	// As in PostgreSQL, a number is bare only if the parser would give it the same type.
 	if unicode.IsDigit(rune((written + " ")[0])) && (c.Typ.Is(datum.Int4) || c.Typ.Is(datum.Numeric) && strings.Contains(written, ".")) {
 		return written

@@ -30,7 +30,7 @@ func formatExpr(x expr.Expr) string {
 	if c.Value.IsNull() {
 		return "NULL"
 	}
-	text := datum.TextOf(c.Value, c.Typ, nil)
+	text := datum.TextOf(c.Shown(), c.Typ, nil)
 	switch c.Value.Kind() {
 	case datum.KindInt, datum.KindFloat, datum.KindNumeric:
 		return text

@@ -150,7 +150,7 @@ func (e rowEncoder) appendTuple(dst []byte, kind byte, r *relation, row []datum.
 		if was, ok := r.previousType(row, i); ok && kind != newRow { // the subscriber may have either type
 			dst = datum.AppendText(append(dst, 't', 0, 0, 0, 0), row[i], was, e.format)
 		} else if e.binary {
-			dst = datum.AppendBinary(append(dst, 'b', 0, 0, 0, 0), row[i], t)
+			dst = datum.AppendBinary(append(dst, 'b', 0, 0, 0, 0), e.format.WithLabels(row[i], t), t)
 		} else {
 			dst = datum.AppendText(append(dst, 't', 0, 0, 0, 0), row[i], t, e.format)
 		}

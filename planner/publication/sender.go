@@ -52,8 +52,9 @@ func (s *Slots) Stream(ctx context.Context, c *Command, cfg StreamConfig) error 
 	if err := s.checkStart(ctx, start); err != nil {
 		return err
 	}
+	format := *cfg.Format // the sender sets its labels
 	sn := &sender{
-		catalog: cfg.Catalog, database: s.Database, publications: c.Publications, encoder: rowEncoder{binary: c.Binary, format: cfg.Format},
+		catalog: cfg.Catalog, database: s.Database, publications: c.Publications, encoder: rowEncoder{binary: c.Binary, format: &format},
 		messages: c.Messages, described: make(map[object.OID][]string),
 	}
 	if err := sn.checkPublications(ctx); err != nil {
@@ -234,6 +235,7 @@ func (s *sender) sendChange(ctx context.Context, c rowChange) error {
 	if err != nil {
 		return err
 	}
+	s.encoder.format.Labels = s.orderer.rules.catalog // as of the commit
 	return s.send(ctx, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
 }
 

@@ -27,6 +27,11 @@ func (n CatalogNames) EnumValues(t datum.Type) (name string, values []datum.Datu
 	return n.Names.Snapshot().EnumValues(t)
 }
 
+// RenamedValues implements datum.CatalogNames.
+func (n CatalogNames) RenamedValues(t datum.Type) []datum.Datum {
+	return n.Names.Catalog.Current().RenamedValues(t)
+}
+
 // Composite implements datum.CatalogNames.
 func (n CatalogNames) Composite(t datum.Type) *datum.Composite {
 	return n.Names.Snapshot().Composite(t)

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// An enum value holds its label, and a row value holds the names and types of its fields. A variable, a bound parameter,
+// An enum value holds its stored label, and a row value holds the names and types of its fields. A variable, a bound parameter,
 // a cursor or a queued trigger event can keep such a value while its type is altered. The value can enter a statement
 // only as a parameter, as the result of a routine or in a transition table. It is adapted to the current catalog there,
 // and in the result of FETCH.

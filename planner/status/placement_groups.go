@@ -104,7 +104,7 @@ func PlacementGroupKey(snap *catalog.Snapshot, t *catalog.Table, id object.ID) [
 	}
 	texts := make([]string, len(key))
 	for i, v := range key {
-		texts[i] = datum.TextOf(v, types[i], nil)
+		texts[i] = datum.TextOf(v, types[i], &datum.Format{Labels: snap})
 	}
 	return texts
 }

@@ -58,7 +58,7 @@ func (r *round) readTenants(ctx context.Context, groups []status.PlacementGroup)
 	}
 	for _, p := range slices.Sorted(maps.Keys(in)) {
 		for batch := range slices.Chunk(in[p], rowBatch) {
-			if err := out.read(ctx, r.deps.Tenants, t, columns, batch); err != nil {
+			if err := out.read(ctx, r.deps.Tenants, r.deps.Oracle.Catalog(), t, columns, batch); err != nil {
 				r.log.Debug("could not read the rows of tenants", "partition", p, "reason", err)
 				break
 			}
@@ -67,7 +67,7 @@ func (r *round) readTenants(ctx context.Context, groups []status.PlacementGroup)
 	return out
 }
 
-func (tr *tenantRows) read(ctx context.Context, from Tenants, t *catalog.Table, columns []int, groups []object.ID) error {
+func (tr *tenantRows) read(ctx context.Context, from Tenants, labels datum.Labels, t *catalog.Table, columns []int, groups []object.ID) error {
 	ctx, cancel := context.WithTimeout(ctx, rowTimeout)
 	defer cancel()
 	err := from.ReadTenants(ctx, t, columns, groups, func(group object.ID, values []datum.Datum) error {
@@ -75,7 +75,7 @@ func (tr *tenantRows) read(ctx context.Context, from Tenants, t *catalog.Table, 
 		tr.bytes += valueBytes * len(row)
 		for i, c := range columns {
 			if !values[i].IsNull() {
-				row[c] = placement.Value{Text: datum.TextOf(values[i], t.Columns[c].Type, &datum.Format{})}
+				row[c] = placement.Value{Text: datum.TextOf(values[i], t.Columns[c].Type, &datum.Format{Labels: labels})}
 				tr.bytes += len(row[c].Text)
 			}
 		}

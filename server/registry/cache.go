@@ -86,7 +86,7 @@ func (k *cacheKeys) at(i int) []byte {
 // its values in the given columns.
 func buildCacheKeys(r *routing.PlacementRequest, columns []int) *cacheKeys {
 	k := &cacheKeys{ends: make([]int, len(r.Rows))}
-	format := &datum.Format{}
+	format := &datum.Format{Labels: r.Labels}
 	var text []byte
 	for i, row := range r.Rows {
 		k.text = binary.AppendUvarint(k.text, uint64(r.Table.ID))

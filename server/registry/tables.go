@@ -404,7 +404,7 @@ func describeObjects(r *routing.PlacementRequest, columns, at []int) []placement
 	if at == nil {
 		at = allIndexes(len(r.Rows))
 	}
-	format, n := &datum.Format{}, 0
+	format, n := &datum.Format{Labels: r.Labels}, 0
 	if len(columns) > 0 {
 		n = columns[len(columns)-1] + 1 // later columns are never read
 	}

@@ -215,7 +215,7 @@ func (t *trial) score(ctx context.Context, v Version, score *plan.PolicyScore) (
 	placed, counts, largest := make(map[object.ID]object.PartitionID), make(map[object.PartitionID]int), 0
 	for _, table := range t.tables {
 		for units := range slices.Chunk(byTable[table], rowsPerCall) {
-			request := routing.PlacementRequest{Table: table}
+			request := routing.PlacementRequest{Table: table, Labels: t.Catalog}
 			for _, u := range units {
 				request.Rows, request.Homes = append(request.Rows, u.row), append(request.Homes, t.Catalog.Home(table, u.id).Partition)
 			}

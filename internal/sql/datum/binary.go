@@ -7,7 +7,8 @@ import (
 	"github.com/cockroachdb/apd/v3"
 )
 
-// AppendBinary appends d, a value of type t, in PostgreSQL's binary format. For NULL it appends nothing.
+// AppendBinary appends d, a value of type t, in PostgreSQL's binary format. For NULL it appends nothing. Enum values
+// appear with their stored labels; see Format.WithLabels.
 func AppendBinary(dst []byte, d Datum, t Type) []byte { return AppendBinaryMetered(dst, d, t, nil) }
 
 // AppendBinaryMetered is like AppendBinary, but charges m for long values. If m fails, the output is incomplete.

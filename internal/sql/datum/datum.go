@@ -287,7 +287,7 @@ func (d Datum) Numeric() *apd.Decimal {
 	return apd.New(d.n, int32(-d.m))
 }
 
-// Text returns the string of a text, citext, json or jsonb, or the label of an enum.
+// Text returns the string of a text, citext, json or jsonb, or the stored label of an enum value.
 func (d *Datum) Text() string {
 	switch d.kind {
 	case KindText, KindJSON, KindJSONB, KindEnum, KindCIText:

@@ -39,6 +39,9 @@
 //
 // # Representation
 //
+// An enum value holds its sort order and the label that it was created with. ALTER TYPE ... RENAME VALUE changes neither, so
+// rows and keys stay valid. The text functions look up the current label through their [Format].
+//
 // As in PostgreSQL, dates count days and timestamps count microseconds since 2000-01-01, and the extreme values
 // represent infinity. A character(n) is stored without its trailing spaces, so comparison, length and the cast to
 // text need no special case. [AppendText] and [AppendBinary] pad it according to the type modifier. A json value

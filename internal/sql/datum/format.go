@@ -58,6 +58,8 @@ type Format struct {
 	// Names resolves enum labels and the names in regclass and similar types. If it is nil, as it must be inside a
 	// partition, those inputs are rejected with 0A000.
 	Names CatalogNames
+	// Labels replaces Names for the output of enum values. It may be nil.
+	Labels Labels
 	// Meter is charged for the work of parsing long values, such as JSON and arrays. It may be nil.
 	Meter WorkMeter
 	// Reserve is called to reserve memory for values that may be much larger than their input: numerics, arrays,
@@ -77,6 +79,7 @@ const (
 
 // CatalogNames resolves the names of catalog objects for text input and output.
 type CatalogNames interface {
+	Labels
 	// NameOf returns the output of oid as type t, such as regclass. It returns "" if no object has that OID.
 	NameOf(t Type, oid uint32) string
 	// OIDOf returns the OID of the named object, for a type such as regclass.

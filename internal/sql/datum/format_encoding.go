@@ -1,6 +1,8 @@
 package datum
 
 import (
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,7 +31,43 @@ func (f *Format) Encode(zone string) string {
 
 const formatMark = "\x00"
 
-// ParseFormat is the inverse of Format.Encode. It returns nil for the default format.
+// AddTo adds the renamed values to a result of Format.Encode. They follow the packed settings as a tuple, in which the OID of
+// each enum precedes its values.
+func (m LabelMap) AddTo(format string) string {
+	if len(m) == 0 {
+		return format
+	}
+	if !strings.Contains(format, formatMark) {
+		format += formatMark + "0"
+	}
+	var tuple []Datum
+	for _, oid := range slices.Sorted(maps.Keys(m)) {
+		tuple = append(tuple, NewInt(int64(oid)))
+		tuple = append(tuple, m[oid]...)
+	}
+	return format + formatMark + string(AppendTuple(nil, tuple))
+}
+
+func parseLabelMap(encoded string) (LabelMap, error) {
+	tuple, err := DecodeTuple([]byte(encoded), nil)
+	if err != nil {
+		return nil, err
+	}
+	m, oid := make(LabelMap), uint32(0)
+	for _, v := range tuple {
+		switch v.kind {
+		case KindInt:
+			oid = uint32(v.n)
+		case KindEnum:
+			m[oid] = append(m[oid], v)
+		default:
+			return nil, malformed("not an enum")
+		}
+	}
+	return m, nil
+}
+
+// ParseFormat is the inverse of Format.Encode and LabelMap.AddTo. It returns nil for the default format.
 func ParseFormat(text string) (*Format, error) {
 	zone, rest, marked := strings.Cut(text, formatMark)
 	f := &Format{}
@@ -43,6 +81,13 @@ func ParseFormat(text string) (*Format, error) {
 	}
 	if !marked {
 		return f, nil
+	}
+	rest, labels, hasLabels := strings.Cut(rest, formatMark)
+	if hasLabels {
+		var err error
+		if f.Labels, err = parseLabelMap(labels); err != nil {
+			return nil, err
+		}
 	}
 	n, err := strconv.ParseUint(rest, 10, 16)
 	if err != nil {

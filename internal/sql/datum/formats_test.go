@@ -86,6 +86,11 @@ func TestFormats(t *testing.T) {
 	}
 	g.Lines("null", storedForms(t, Null, Int4))
 	g.Lines("enum value", storedForms(t, NewEnum(1000, "label"), Type{OID: EnumOID(16384), Mod: -1}))
+	renamed := LabelMap{EnumOID(16384): {NewEnum(1000, "new"), NewEnum(2000, "")}}
+	g.Bytes("format with renamed values", []byte(renamed.AddTo("UTC")))
+	if f, err := ParseFormat(renamed.AddTo("UTC")); err != nil || !reflect.DeepEqual(f.Labels, renamed) {
+		t.Errorf("decoded the renamed values as %v, %v", f, err)
+	}
 	g.Lines("record value", storedForms(t, record, Record))
 
 	formattest.Use(g, func(n int) Datum { return NewInt(int64(n)) })

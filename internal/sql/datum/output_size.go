@@ -6,8 +6,10 @@ func (d *Datum) MinOutputBytes() int64 {
 	switch d.kind {
 	case KindText:
 		return int64(len(d.s)) + d.n
-	case KindJSON, KindJSONB, KindBytes, KindEnum, KindCIText:
+	case KindJSON, KindJSONB, KindBytes, KindCIText:
 		return int64(len(d.s))
+	case KindEnum: // its current label may be empty
+		return 0
 	case KindRange:
 		return int64(len(d.s) / 4)
 	case KindArray, KindRecord:

@@ -21,7 +21,9 @@ func TextOf(d Datum, t Type, f *Format) string {
 	switch {
 	case d.kind == KindInt && !t.IsOIDAlias():
 		return strconv.FormatInt(d.n, 10)
-	case d.kind == KindJSON, d.kind == KindJSONB, d.kind == KindEnum, d.kind == KindCIText, d.kind == KindText && t.OID != Char.OID:
+	case d.kind == KindEnum:
+		return f.Label(&d, t)
+	case d.kind == KindJSON, d.kind == KindJSONB, d.kind == KindCIText, d.kind == KindText && t.OID != Char.OID:
 		return d.s
 	}
 	return string(AppendText(nil, d, t, f))
@@ -60,7 +62,9 @@ func AppendTextMetered(dst []byte, d *Datum, t Type, f *Format, m WorkMeter) []b
 			return append(dst, d.s...)
 		}
 		return appendChars(dst, d, t, m)
-	case KindJSON, KindJSONB, KindEnum, KindCIText:
+	case KindEnum:
+		return append(dst, f.Label(d, t)...)
+	case KindJSON, KindJSONB, KindCIText:
 		return appendLong(dst, d.s, m)
 	case KindBytes:
 		if output := t.info().appendText; output != nil {

@@ -45,6 +45,11 @@ func (t Type) IsTableRow() bool { return t.IsComposite() && t.OID >= firstTableR
 // IsUserDefined reports whether t is an enum, a named composite type, the type of an extension, or an array of one of them.
 func (t Type) IsUserDefined() bool { return userType(t.OID) != nil }
 
+// MayHoldEnums reports whether t is an enum, a composite type, record, or an array of one of them.
+func (t Type) MayHoldEnums() bool {
+	return t.OID >= firstUserType && t.OID < firstRangeType || t.OID == Record.OID || t.OID == RecordArray.OID
+}
+
 // The type information that all enums, all composite types and all arrays of either share.
 var (
 	enumType      = typeInfo{kind: KindEnum, len: 4, category: 'E'}

@@ -47,7 +47,7 @@ func (e *Const) format(p *printer) {
 		p.put(sqlquote.Literal(e.Value.Text()))
 		return
 	}
-	p.put(sqlquote.Literal(sqlfn.ShortText(&sqlfn.Env{Format: &datum.Format{Names: p.names}}, e.Value, typ)), "::", p.sqlType(typ))
+	p.put(sqlquote.Literal(sqlfn.ShortText(&sqlfn.Env{Format: &datum.Format{Names: p.names}}, e.Shown(), typ)), "::", p.sqlType(typ))
 }
 
 func (e *Column) format(p *printer) {

@@ -55,7 +55,24 @@ func (e *Const) read(to datum.Type, explicit bool) (Expr, error) {
 	if l := e.literals; l != nil && l.observer != nil {
 		l.observer(v, to)
 	}
-	return &Const{Value: v, Typ: to}, nil
+	parsed := &Const{Value: v, Typ: to}
+	parsed.keepLabels(e.literals)
+	return parsed, nil
+}
+
+// keepLabels lets a constant show the current labels of its enum values in EXPLAIN, which has no catalog. l may be nil.
+func (e *Const) keepLabels(l *LiteralParser) {
+	if l != nil && l.format != nil && l.format.Labels != nil && e.Typ.MayHoldEnums() {
+		e.literals = &LiteralParser{format: &datum.Format{Labels: l.format.Labels}} // a plan must not retain the session
+	}
+}
+
+// Shown returns the value with the current labels of its enum values, if it has been parsed from a literal.
+func (e *Const) Shown() datum.Datum {
+	if e.literals == nil {
+		return e.Value
+	}
+	return e.literals.format.WithLabels(e.Value, e.Typ)
 }
 
 func (l *LiteralParser) read(text string, to datum.Type, explicit bool) (datum.Datum, error) {

@@ -1,5 +1,7 @@
 package expr
 
+import "github.com/ssmr/ssmr/internal/sql/datum"
+
 // traits is a bit set of the kinds of nodes in an expression. Each node stores the traits of its descendants, so
 // the planner can query them without a tree walk that could not be interrupted.
 type traits uint16
@@ -18,6 +20,7 @@ const (
 	hasRoutine          // see HasRoutine
 	hasStableRoutine    // see HasStableRoutine
 	hasOnDemandSubquery // see Subquery.OnDemand
+	hasEnums            // see MayHoldEnums
 )
 
 // hasTraits reports whether e, which may be nil, has any of the given traits.
@@ -28,17 +31,19 @@ func traitsOf(e Expr) traits {
 	var t traits
 	ofSession, callsOrBranches := false, false
 	switch e := e.(type) {
-	case nil, *Const:
+	case nil:
 		return 0
+	case *Const:
+		return traitsOfType(e.Typ)
 	case *Column:
-		return hasColumn | hasPerRow
+		return hasColumn | hasPerRow | traitsOfType(e.Typ)
 	case *CaseTest:
 		return hasPerRow
 	case *Param:
 		if e.Outer {
-			return hasParam | hasPerRow
+			return hasParam | hasPerRow | traitsOfType(e.Type())
 		}
-		return hasParam
+		return hasParam | traitsOfType(e.Type())
 	case *Subquery:
 		if t = hasSubquery; e.OnDemand {
 			t |= hasOnDemandSubquery
@@ -51,10 +56,9 @@ func traitsOf(e Expr) traits {
 		}
 	case *Domain:
 		for _, c := range e.Checks {
-			if HasRoutine(c.Cond) {
-				t, callsOrBranches = hasRoutine, true
-			}
+			t |= traitsOf(c.Cond) & (hasRoutine | hasEnums)
 		}
+		callsOrBranches = t&hasRoutine != 0
 	case *Case, *Coalesce:
 		callsOrBranches = true
 	case *ArrayExpr:
@@ -84,7 +88,7 @@ func traitsOf(e Expr) traits {
 			t |= hasPerRow | hasSessionCall
 		}
 	}
-	t |= e.extent().traits
+	t |= e.extent().traits | traitsOfType(e.Type())
 	switch nodeVolatility(e) {
 	case Stable:
 		t |= hasStable
@@ -101,6 +105,16 @@ func traitsOf(e Expr) traits {
 	}
 	return t
 }
+
+func traitsOfType(t datum.Type) traits {
+	if t.MayHoldEnums() {
+		return hasEnums
+	}
+	return 0
+}
+
+// MayHoldEnums reports whether datum.Type.MayHoldEnums is true for any part of an expression.
+func MayHoldEnums(e Expr) bool { return hasTraits(e, hasEnums) }
 
 // HasColumns reports whether an expression reads the row.
 func HasColumns(e Expr) bool { return hasTraits(e, hasColumn) }

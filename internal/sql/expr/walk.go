@@ -174,10 +174,30 @@ func castVolatility(from, to datum.Type) Volatility {
 	zoned := from.OID == datum.TimestampTZ.OID || to.OID == datum.TimestampTZ.OID || to.OID == datum.TimeTZ.OID
 	text := category(from) == 'S' && (to.IsDateTime() || to.RangeType().Subtype.IsDateTime()) ||
 		category(to) == 'S' && (from.IsDateTime() || from.RangeType().Subtype.IsDateTime() || from.IsFloat() || from.OID == datum.Bytea.OID)
-	if zoned || text || castNeedsCatalog(from, to) {
+	if zoned || text || castShowsLabels(from, to) || castNeedsCatalog(from, to) {
 		return Stable
 	}
 	return Immutable
+}
+
+// castShowsLabels reports whether the result of a cast can contain the labels of enum values.
+func castShowsLabels(from, to datum.Type) bool {
+	return from.MayHoldEnums() && category(elementType(to)) == 'S'
+}
+
+// ShowsLabels reports whether an expression has a cast whose result can change if an enum value is renamed.
+func ShowsLabels(e Expr) (found bool) {
+	Walk(e, func(e Expr) bool {
+		switch e := e.(type) {
+		case *Cast:
+			found = found || castShowsLabels(e.Arg.Type(), e.Typ)
+		case *Call:
+			isCast := e.Fn.ID == textAnyCat || e.Fn.ID == anyTextCat
+			found = found || isCast && (e.Args[0].Type().MayHoldEnums() || e.Args[1].Type().MayHoldEnums())
+		}
+		return MayHoldEnums(e)
+	})
+	return found
 }
 
 // castNeedsCatalog reports whether a cast looks up names in the catalog. That is true for casts between text and an
@@ -258,7 +278,11 @@ func (f *ConstantFolder) Fold(e Expr) (Expr, error) {
 			return e, env.Interrupted()
 		}
 		f.AllocatedBytes += v.MemoryBytes()
-		return &Const{Value: v, Typ: e.Type()}, nil
+		folded := &Const{Value: v, Typ: e.Type()}
+		for _, c := range e.children() {
+			folded.keepLabels(c.(*Const).literals)
+		}
+		return folded, nil
 	})
 }
 

@@ -157,8 +157,11 @@ func (c *ExprCache) get(ctx context.Context, b []byte) (*DecodedPushdownExpr, *p
 	return p, nil
 }
 
-// maxFormats limits the number of cached formats.
-const maxFormats = 1024
+// The limits on the number of cached formats, and on the size of one. A format is long if it has many enum labels.
+const (
+	maxFormats     = 1024
+	maxFormatBytes = 2 << 10
+)
 
 // format parses a session's time format, using the cache. It returns nil for the default format.
 func (c *ExprCache) format(text string) (*datum.Format, *pgerror.Error) {
@@ -174,6 +177,9 @@ func (c *ExprCache) format(text string) (*datum.Format, *pgerror.Error) {
 	f, err := datum.ParseFormat(text)
 	if err != nil {
 		return nil, pgerror.From(err)
+	}
+	if len(text) > maxFormatBytes {
+		return f, nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

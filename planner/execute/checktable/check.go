@@ -210,7 +210,7 @@ func (c *tableCheck) compareRows(ctx context.Context, rows [][]datum.Datum) erro
 			case have == nil:
 				err = c.addProblem("row %s has no entry in index \"%s\"", c.key(row), n.Def.Name)
 			case !n.SameRow(have, values[i]):
-				err = c.addProblem("row %s has no entry in index \"%s\": %s is that of another row", c.key(row), n.Def.Name, n.Key(values[i]))
+				err = c.addProblem("row %s has no entry in index \"%s\": %s is that of another row", c.key(row), n.Def.Name, n.Key(values[i], c.sc.Env.Format))
 			}
 			if err != nil {
 				return err
@@ -285,7 +285,7 @@ func (c *tableCheck) compareEntries(ctx context.Context, n *globalindex.Index, l
 				continue
 			}
 		}
-		if err := c.addProblem("index \"%s\" has an entry without its row: %s", n.Def.Name, n.Key(values)); err != nil {
+		if err := c.addProblem("index \"%s\" has an entry without its row: %s", n.Def.Name, n.Key(values, c.sc.Env.Format)); err != nil {
 			return err
 		}
 	}

@@ -88,7 +88,7 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 			continue
 		}
 		if made[id] != nil {
-			return n.Duplicate(values)
+			return n.Duplicate(values, ce.Env.Format)
 		}
 		if made[id] = values; canWait {
 			entering = append(entering, RowChange{New: c.New})
@@ -167,7 +167,7 @@ func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n 
 		if freed, err := ce.awaitOwner(ctx, n, ids[i], existing[ids[i]], locked); err != nil {
 			return err
 		} else if !freed {
-			return n.Duplicate(values[ids[i]])
+			return n.Duplicate(values[ids[i]], ce.Env.Format)
 		}
 	}
 }
@@ -226,7 +226,7 @@ func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x 
 			existing[ids[i]] = values[i]
 			missing = append(missing, c)
 		case !n.SameRow(have, values[i]):
-			return nil, n.Duplicate(values[i]), nil
+			return nil, n.Duplicate(values[i], ce.Env.Format), nil
 		}
 	}
 	return missing, nil, nil

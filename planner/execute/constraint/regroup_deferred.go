@@ -99,7 +99,7 @@ func (ce *Enforcer) rejectOrphanDuplicates(ctx context.Context, t *catalog.Table
 	seen := make(map[object.ID]bool)
 	return ce.scanner.SearchEntries(ctx, n, taken, func(id object.ID, values []datum.Datum) error {
 		if seen[id] {
-			return n.Duplicate(values)
+			return n.Duplicate(values, ce.Env.Format)
 		}
 		seen[id] = true
 		return nil

@@ -68,7 +68,7 @@ type objectPlacer interface {
 
 // prepare initializes a write of the given ids, or of key ranges if the caller sets w.ranges.
 func (w *writeOperation) prepare(ctx context.Context, wr *Writer, t *catalog.Table, kind command.WriteKind, p *plan.PushdownExpr, ids []object.ID) error {
-	evalContext, err := wr.EvalContext(p)
+	evalContext, err := wr.WriteContext(t, p)
 	if err != nil {
 		return err
 	}

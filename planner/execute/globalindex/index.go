@@ -89,17 +89,17 @@ func (n *Index) Entry(env *expr.Env, row []datum.Datum) (id object.ID, values []
 }
 
 // Duplicate returns the unique violation error for an entry.
-func (n *Index) Duplicate(values []datum.Datum) *pgerror.Error {
-	return command.DuplicateEntry(n.Table, n.Def.Name, n.Key(values))
+func (n *Index) Duplicate(values []datum.Datum, f *datum.Format) *pgerror.Error {
+	return command.DuplicateEntry(n.Table, n.Def.Name, n.Key(values, f))
 }
 
 // Key formats an entry's key for error messages.
-func (n *Index) Key(values []datum.Datum) string {
+func (n *Index) Key(values []datum.Datum, f *datum.Format) string {
 	names, texts := make([]string, len(n.Def.Keys)), make([]string, len(n.Def.Keys))
 	for i, at := range n.Table.EntryKeys(n.Def) {
 		i += len(n.keys) - len(n.Def.Keys) // skip the hidden group columns
 		if names[at], texts[at] = expr.Format(n.keys[i]), "null"; !values[i].IsNull() {
-			texts[at] = datum.TextOf(values[i], n.EntryTable.Columns[i].Type, nil)
+			texts[at] = datum.TextOf(values[i], n.EntryTable.Columns[i].Type, f)
 		}
 		if expr.HasRoutine(n.keys[i]) { // the encoding has no function names
 			names[at] = n.Def.Keys[at].Value.Text

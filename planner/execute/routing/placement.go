@@ -14,6 +14,8 @@ type PlacementRequest struct {
 	Table *catalog.Table
 	// Rows has one row per object, with a value for each of Table.Columns.
 	Rows [][]datum.Datum
+	// Labels has the current labels of the enum values in Rows. ChoosePlaces sets it.
+	Labels datum.Labels
 	// Homes are the partitions that static placement would choose.
 	Homes []object.PartitionID
 	// Current are the partitions that store the objects now. It is nil for new objects.
@@ -53,6 +55,7 @@ func (p *PlacementResult) Origin(user string, n int) catalog.PlacementOrigin {
 // ChoosePlaces calls a placement policy and checks the answer. A partition that is missing from the latest catalog is
 // an internal error. The statement's snapshot may lack it, because the policy sees partitions as soon as they are added.
 func ChoosePlaces(ctx context.Context, latest func() *catalog.Snapshot, ask func(context.Context, PlacementRequest) (PlacementResult, error), request PlacementRequest) (PlacementResult, error) {
+	request.Labels = latest()
 	places, err := ask(ctx, request)
 	if ctx.Err() != nil {
 		return PlacementResult{}, context.Cause(ctx)

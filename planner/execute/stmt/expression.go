@@ -3,6 +3,7 @@ package stmt
 import (
 	"context"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -10,14 +11,30 @@ import (
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
-// EvalContext returns the parameters, format and random seed that a pushed-down expression needs.
+// EvalContext returns the parameters, format and random seed that a pushed-down expression of a read needs.
 func (st *Statement) EvalContext(p *plan.PushdownExpr) (command.EvalContext, error) {
+	return st.WriteContext(nil, p)
+}
+
+// WriteContext is EvalContext for a write to t, whose constraints and errors can also show the labels of enums.
+func (st *Statement) WriteContext(t *catalog.Table, p *plan.PushdownExpr) (command.EvalContext, error) {
 	c := command.EvalContext{Format: st.Settings.FormatText, OwnRevision: st.OwnRevision()}
 	if p.UsesParams {
 		var err error
 		if c.Params, err = st.ParamsOf(p); err != nil {
 			return c, err
 		}
+	}
+	if st.labels.HasRenamedValues() {
+		set := catalog.LabelSet{Catalog: st.labels}
+		p.AddLabels(&set)
+		for _, v := range c.Params {
+			set.AddValue(v)
+		}
+		if t != nil {
+			set.AddTable(t)
+		}
+		c.Format = set.Labels.AddTo(c.Format)
 	}
 	if p.Volatile {
 		if st.seed == 0 {

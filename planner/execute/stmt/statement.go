@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/planner/counters"
@@ -70,7 +71,9 @@ type Statement struct {
 
 	txns         *txn.Manager
 	rand         func() uint64
-	seed         uint64 // chosen when a pushed-down expression first needs random values
+	seed         uint64            // chosen when a pushed-down expression first needs random values
+	labels       *catalog.Snapshot // has the labels of enum values, which are the same on the node and in all partitions
+	format       datum.Format      // storage for Env.Format
 	role         CodeRole
 	actsFor      object.OID             // see ActFor
 	failedIn     *catalog.Table         // table of the first write that failed
@@ -96,6 +99,12 @@ func (st *Statement) Init(ctx context.Context, txns *txn.Manager, rand func() ui
 	st.Meter = spec.Meter
 	st.Settings.InitEnv(&st.Env, rand)
 	st.Env.Interrupt, st.Env.Cache = ctx, &st.Held
+	st.labels = st.Catalog()
+	if st.Env.Format != nil {
+		st.format = *st.Env.Format
+		st.format.Labels = st.labels
+		st.Env.Format = &st.format
+	}
 	st.initRuntime(sources)
 }
 

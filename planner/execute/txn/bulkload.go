@@ -56,7 +56,7 @@ func errDuplicate(t *catalog.Table, n *globalindex.Index, row []byte, f *datum.F
 		return err
 	}
 	if n != nil {
-		return n.Duplicate(values)
+		return n.Duplicate(values, f)
 	}
 	return command.DuplicateKey(t, values, f)
 }

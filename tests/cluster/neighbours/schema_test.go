@@ -93,7 +93,10 @@ func TestSchemaChangesConflictOnlyOverSharedObjects(t *testing.T) {
 		}
 		own.exec("BEGIN; CREATE TABLE diary (m d DEFAULT 'blue')")
 		same.exec("ALTER TYPE mood RENAME VALUE 'blue' TO 'sad'")
-		own.fails("COMMIT", "40001")
+		own.exec("COMMIT") // the default follows the rename
+		own.exec("INSERT INTO diary DEFAULT VALUES")
+		own.await("SELECT m::text FROM diary", "sad")
+		own.exec("DROP TABLE diary")
 		for _, drop := range []string{"DROP DOMAIN x.inner_d CASCADE", "DROP SCHEMA x CASCADE", "DROP OWNED BY quiet CASCADE"} {
 			own.exec(`CREATE SCHEMA IF NOT EXISTS x; CREATE DOMAIN x.inner_d AS int; CREATE DOMAIN outer_d AS x.inner_d;
 				ALTER TABLE kept ADD a x.inner_d, ADD b outer_d; CREATE VIEW v AS SELECT 1::x.inner_d`)

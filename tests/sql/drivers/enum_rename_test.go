@@ -20,37 +20,28 @@ func inOwnSchema(t *testing.T, conns ...*pgx.Conn) (drop func()) {
 	return func() { must(t, conns[0], "DROP SCHEMA go_labels CASCADE") }
 }
 
-// TestRenameEnumLabelWithConcurrentSessions checks that no row keeps the old label after ALTER TYPE ... RENAME VALUE, whatever
+// TestRenameEnumLabelWithConcurrentSessions checks that no row shows the old label after ALTER TYPE ... RENAME VALUE, whatever
 // other sessions do concurrently.
 func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	changer, other := connect(t, pgx.QueryExecModeExec), connect(t, pgx.QueryExecModeDescribeExec)
 	defer inOwnSchema(t, changer, other)()
 	must(t, changer, "CREATE TYPE go_phase AS ENUM ('a')")
 	must(t, changer, "CREATE TABLE go_phases (p go_phase)")
-	rejected := func(conn *pgx.Conn) {
-		t.Helper()
-		_, err := conn.Exec(limited(t), "COMMIT")
-		if e := failure(t, err); e.Code != "40001" {
-			t.Errorf("COMMIT: %v", e)
-		}
-	}
 
-	must(t, changer, "BEGIN") // a table is created after the rename but commits first
-	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
+	// As in PostgreSQL, an object that is created concurrently follows the rename, whichever commits first.
+	must(t, changer, "BEGIN")
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'x'")
 	must(t, other, "CREATE TABLE go_early AS SELECT 'a'::go_phase")
-	rejected(changer)
+	must(t, other, "CREATE VIEW go_seen AS SELECT 'a'::go_phase")
+	must(t, other, "CREATE DOMAIN go_begun AS go_phase DEFAULT 'a'")
+	must(t, changer, "COMMIT")
 
-	for _, create := range []string{"CREATE VIEW go_seen AS SELECT 'a'::go_phase", "CREATE DOMAIN go_begun AS go_phase DEFAULT 'a'"} {
-		must(t, changer, "BEGIN")
-		must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
-		must(t, other, create)
-		rejected(changer)
-	}
-
-	must(t, other, "BEGIN") // a table is created before the rename but commits later
-	must(t, other, "CREATE TABLE go_late AS SELECT 'a'::go_phase")
-	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'a' TO 'b'")
-	rejected(other)
+	must(t, other, "BEGIN")
+	must(t, other, "CREATE TABLE go_late AS SELECT 'x'::go_phase")
+	must(t, changer, "ALTER TYPE go_phase RENAME VALUE 'x' TO 'b'")
+	must(t, other, "COMMIT")
+	must(t, other, "CREATE TABLE go_default (p go_begun)")
+	must(t, other, "INSERT INTO go_default DEFAULT VALUES")
 
 	wire := other.PgConn().Frontend() // a parameter is bound before the rename
 	exchange := func(last pgproto3.BackendMessage, messages ...pgproto3.FrontendMessage) {
@@ -76,7 +67,9 @@ func TestRenameEnumLabelWithConcurrentSessions(t *testing.T) {
 	exchange(&pgproto3.ReadyForQuery{}, &pgproto3.Execute{}, &pgproto3.Sync{})
 
 	var labels string
-	if err := changer.QueryRow(limited(t), "SELECT string_agg(p::text, ' ') FROM (TABLE go_phases UNION ALL TABLE go_early) x").Scan(&labels); err != nil || labels != "c c" {
+	const query = `SELECT string_agg(p::text, ' ')
+		FROM (TABLE go_phases UNION ALL TABLE go_early UNION ALL TABLE go_seen UNION ALL TABLE go_late UNION ALL TABLE go_default) x`
+	if err := changer.QueryRow(limited(t), query).Scan(&labels); err != nil || labels != "c c c c c" {
 		t.Errorf("the rows have the labels %q; %v", labels, err)
 	}
 }

@@ -255,7 +255,9 @@ func testShadowTablesDoNotFailMigrations(t *testing.T) {
 
 	renamer.exec("BEGIN; ALTER TYPE tenant.color RENAME VALUE 'pink' TO 'red'")
 	s.exec("ALTER TABLE item ADD color color DEFAULT 'pink'")
-	renamer.want("COMMIT", "40001")
+	renamer.exec("COMMIT")
+	s.want("INSERT INTO item VALUES (-1) RETURNING color", "red")
+	s.want("SELECT DISTINCT color FROM item", "red")
 }
 
 // Table memo is not rewritten, but its key loses the mark when table item leaves their placement groups.

@@ -3,11 +3,13 @@ package execution
 import (
 	"fmt"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/effort"
+	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 
@@ -59,7 +61,7 @@ func testCostOfChangingSharedTypes(t *testing.T) {
 		{"ALTER DOMAIN amount RENAME TO quantity", constant},
 		{"ALTER DOMAIN quantity SET SCHEMA shared", constant},
 		{"ALTER TYPE mood ADD VALUE 'happy' BEFORE 'sad'", constant},
-		{"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", rewrites},
+		{"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", constant},
 		{"ALTER TYPE mood OWNER TO keeper", constant},
 		{"ALTER TYPE mood RENAME TO feeling", constant},
 		{"ALTER TYPE feeling SET SCHEMA shared", constant},
@@ -86,6 +88,59 @@ func testCostOfChangingSharedTypes(t *testing.T) {
 			t.Errorf("%s: affects %+v of %d tables, want %+v", c.sql, got, tables, c.want)
 		}
 	}
+}
+
+// TestRenamedLabelsInCluster renames labels that are in placement keys, and uses them on other nodes, in the binary format and
+// after restores.
+func TestRenamedLabelsInCluster(t *testing.T) { testcluster.Run(t, testRenamedLabelsInCluster) }
+
+func testRenamedLabelsInCluster(t *testing.T) {
+	nodes := startNodes(t, 3, harness.Hash, "--partitions", "4")
+	admin, before, after := nodes[0], "'file://"+t.TempDir()+"'", "'file://"+t.TempDir()+"'"
+	admin.exec(`CREATE TYPE tier AS ENUM ('free', 'paid');
+		CREATE TABLE plan (tier tier PRIMARY KEY, price int UNIQUE) WITH ('placement.group' = 'tier');
+		CREATE TABLE account (id int PRIMARY KEY, tier tier NOT NULL REFERENCES plan, past tier[]) WITH ('placement.follow' = 'account_tier_fkey');
+		INSERT INTO plan VALUES ('free', 0), ('paid', 9); INSERT INTO account VALUES (1, 'free', '{paid}'), (2, 'paid', '{free}')`)
+	check := func(s session, cheap, dear string) {
+		s.Helper()
+		s.want("SELECT price FROM plan WHERE tier = '"+cheap+"'", "0")
+		s.want("SELECT id FROM account WHERE tier::text = '"+dear+"'", "2")
+		s.want("SELECT tier, past FROM account JOIN plan USING (tier) WHERE price = 0", cheap+" {"+dear+"}")
+		s.want("INSERT INTO plan VALUES ('"+dear+"', 1)", pgerror.UniqueViolation)
+		s.want("SELECT * FROM ssmr.check_table('account')", "")
+		binary := []int16{1}
+		row := s.conn.ExecParams(s.Context(), "SELECT tier, past, a FROM account a WHERE tier = $1", [][]byte{[]byte(cheap)}, nil, binary, binary).Read()
+		if row.Err != nil || len(row.Rows) != 1 {
+			s.Fatalf("binary query returns %q, %v", row.Rows, row.Err)
+		}
+		got := row.Rows[0]
+		if string(got[0]) != cheap || !strings.HasSuffix(string(got[1]), dear) || !strings.HasSuffix(string(got[2]), dear) {
+			s.Errorf("binary row is %q, want the labels %s and %s", got, cheap, dear)
+		}
+	}
+	for _, s := range nodes {
+		check(s, "free", "paid")
+	}
+	admin.exec("BACKUP DATABASE postgres TO " + before)
+
+	// The rename waits neither for a reader nor for a writer.
+	writer := nodes[1].another()
+	writer.exec("BEGIN; TABLE plan; INSERT INTO account VALUES (3, 'free')")
+	admin.exec("ALTER TYPE tier RENAME VALUE 'paid' TO 'gold'")
+	admin.exec("ALTER TYPE tier RENAME VALUE 'free' TO 'paid'")
+	writer.want("DELETE FROM account WHERE id = 3 RETURNING tier, tier::text", "paid paid")
+	writer.exec("COMMIT")
+	for _, s := range nodes {
+		check(s, "paid", "gold")
+	}
+	if plan := admin.exec("EXPLAIN (COSTS OFF) SELECT FROM account WHERE past = ARRAY['gold'::tier] OR past[1] = 'gold'"); strings.Count(plan, "gold") != 2 {
+		t.Errorf("the plan lacks the current label: %s", plan)
+	}
+	admin.exec("BACKUP DATABASE postgres TO " + after)
+	admin.exec("RESTORE DATABASE postgres AS earlier FROM " + before)
+	admin.exec("RESTORE DATABASE postgres AS later FROM " + after)
+	check(nodes[1].in("earlier"), "free", "paid")
+	check(nodes[2].in("later"), "paid", "gold")
 }
 
 // TestWritesFollowDomainChanges repeats each kind of write while its domain changes and its table does not. The statements

@@ -73,9 +73,10 @@ func enumRange(env *sqlfn.Env, c sqlfn.Call, a []datum.Datum) (datum.Datum, erro
 
 // enumLabelled implements enum_labelled(label, values, type name). It returns the element of the values array that
 // has the label.
-func enumLabelled(_ *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
-	for _, v := range a[1].Array().Elems {
-		if v.Text() == a[0].Text() {
+func enumLabelled(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	values := a[1].Array()
+	for _, v := range values.Elems {
+		if env.Format.Label(&v, values.Elem) == a[0].Text() {
 			return v, nil
 		}
 	}
