@@ -14,6 +14,11 @@ func (s *Snapshot) RowsNeedNode(t *Table) bool {
 	return s.RowRoutines(t) != nil || slices.ContainsFunc(t.Columns, checkedOnce)
 }
 
+// WritesCallRoutines reports whether the table has any RowRoutines or IndexRoutines.
+func (s *Snapshot) WritesCallRoutines(t *Table) bool {
+	return s.RowRoutines(t) != nil || t.IndexRoutines() != nil
+}
+
 // RowRoutines returns the calls of user-defined functions in the table's check constraints, domain constraints and
 // generated columns.
 func (s *Snapshot) RowRoutines(t *Table) []*expr.RoutineCall {

@@ -27,7 +27,8 @@ const (
 const (
 	checkExisting byte = 1 << iota
 	checkView
-	checkKnown = checkView<<1 - 1
+	checkCast
+	checkKnown = checkCast<<1 - 1
 )
 
 const (
@@ -79,7 +80,7 @@ func EncodePushdownExprContext(ctx context.Context, p *PushdownExpr) (dst []byte
 		dst = append(dst, partDistinct)
 	}
 	for _, c := range p.Checks {
-		flags, name := flag(c.Existing, checkExisting), c.Policy
+		flags, name := flag(c.Existing, checkExisting)|flag(c.Cast, checkCast), c.Policy
 		if c.View != "" {
 			flags, name = flags|checkView, c.View
 		}
@@ -146,7 +147,7 @@ func DecodePushdownExprContext(ctx context.Context, b []byte) (p *PushdownExpr, 
 			if flags > checkKnown {
 				r.Reject("unknown kind of check")
 			}
-			c := RowCheck{Existing: flags&checkExisting != 0, Policy: r.Text(), Cond: r.expr()}
+			c := RowCheck{Existing: flags&checkExisting != 0, Cast: flags&checkCast != 0, Policy: r.Text(), Cond: r.expr()}
 			if flags&checkView != 0 {
 				c.View, c.Policy = c.Policy, ""
 			}

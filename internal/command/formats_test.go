@@ -277,9 +277,12 @@ func TestFormatOfReads(t *testing.T) {
 		}
 		return a
 	})
+	formattest.Skip(g, func(c *RowCheck) []any { return []any{&c.Cast} })
 	program := formattest.Fill(g, func(p *PushdownExpr) {
 		p.Checks[0].View, p.Checks[1].Policy = "", "" // a check belongs to a row security policy or a view
 		p.Joins[0].Keys, p.Joins[1].Keys = 1, 2
 	})
 	formattest.Binary(g, "program", &program, EncodePushdownExpr, DecodePushdownExpr)
+	casts := PushdownExpr{Checks: []RowCheck{{Cast: true, Cond: program.Filter}}}
+	formattest.Binary(g, "program with a cast to a domain", &casts, EncodePushdownExpr, DecodePushdownExpr)
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -19,11 +18,14 @@ type RowCheck struct {
 	Policy string
 	// Existing means that the condition applies to the existing row that ON CONFLICT DO UPDATE would change.
 	Existing bool
-	Cond     expr.Expr
+	// Cast means that Cond is a cast to a domain. It fails with the domain's error, and its value is ignored. It needs
+	// format.DomainReferences.
+	Cast bool
+	Cond expr.Expr
 }
 
 // DomainChecks returns the checks that a partition needs to apply set to a row of t. They enforce the domains that the assigned
-// columns refer to, which the partition does not know. Each condition is true, unless it fails with the domain's error.
+// columns refer to, which the partition does not know.
 func DomainChecks(snap *catalog.Snapshot, t *catalog.Table, set []Assignment) (checks []RowCheck, err error) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
@@ -35,16 +37,10 @@ func DomainChecks(snap *catalog.Snapshot, t *catalog.Table, set []Assignment) (c
 			continue
 		}
 		x, err := domain.Cast(expr.NewColumn(i, c.Type, c.Name))
-		if err == nil {
-			x, err = expr.NewFunction("num_nulls", x)
-		}
-		if err == nil {
-			x, err = expr.NewOperator(">=", x, expr.NewConst(datum.NewInt(0), datum.Int4))
-		}
 		if err != nil {
 			return nil, err
 		}
-		checks = append(checks, RowCheck{Cond: x})
+		checks = append(checks, RowCheck{Cast: true, Cond: x})
 	}
 	return checks, nil
 }
@@ -60,6 +56,12 @@ func CheckRowSecurity(checks []RowCheck, existing bool, env *expr.Env, table str
 	for i := range checks {
 		c := &checks[i]
 		if c.Existing != existing || c.View != "" && !existing {
+			continue
+		}
+		if c.Cast {
+			if _, err := c.Cond.Eval(env); err != nil {
+				return err
+			}
 			continue
 		}
 		ok, null, err := expr.EvalBool(c.Cond, env)

@@ -42,7 +42,7 @@ func readsNoRows(a *plan.AlterTable) bool {
 
 func altersTableWithRoutines(snap *catalog.Snapshot, a *plan.AlterTable) bool {
 	t := a.Spec.Table
-	if t != nil && (snap.RowRoutines(t) != nil || t.IndexRoutines() != nil) {
+	if t != nil && snap.WritesCallRoutines(t) {
 		return true
 	}
 	return slices.ContainsFunc(a.Following, func(f *plan.AlterTable) bool { return altersTableWithRoutines(snap, f) })

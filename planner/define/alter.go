@@ -370,7 +370,7 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	}
 	a.chooseCaseFolding(a.refolded)
 	a.placeIndexEntries(a.follow.parent)
-	if err := a.binder.checkTableSize(a.table); err != nil {
+	if err := checkTableSize(a.binder.Config.Catalog, a.table); err != nil {
 		return err
 	}
 	a.plan.Spec.Table = a.table

@@ -188,7 +188,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 		if next == nil {
 			continue
 		}
-		if err := a.checkTableSize(after.ResolveDomains(next)); err != nil {
+		if err := checkTableSize(&after, next); err != nil {
 			return nil, err
 		}
 		violations := make([]command.ViolationQuery, len(columns)) // bounded by the size limit of the table definition

@@ -139,7 +139,7 @@ func (b *binder) createTable(ctx context.Context, s *ast.CreateTable) (*plan.Pla
 		return nil, err
 	}
 	p.Root = create
-	return p, b.checkTableSize(d.table)
+	return p, checkTableSize(b.Config.Catalog, d.table)
 }
 
 // creationSchema returns the schema in which to create the object named n.

@@ -16,9 +16,9 @@ const (
 	maxEncodedBytes = 3 * maxDefinitionBytes
 )
 
-// checkTableSize fails if t's definition is too large.
-func (b *binder) checkTableSize(t *catalog.Table) error {
-	if size := b.Config.Catalog.ResolveDomains(t).Size(); size > maxDefinitionBytes {
+// checkTableSize fails if t's definition is too large, including the constraints that its domains have in snap.
+func checkTableSize(snap *catalog.Snapshot, t *catalog.Table) error {
+	if size := snap.ResolveDomains(t).Size(); size > maxDefinitionBytes {
 		return errTooLarge(t, size)
 	}
 	if size := len(command.AppendTable(nil, t)); size > maxEncodedBytes {

@@ -216,7 +216,7 @@ func (b *binder) relationFromQuery(ctx context.Context, t *catalog.Table, column
 	if err := b.place(ctx, t, &o); err != nil {
 		return nil, err
 	}
-	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, b.checkTableSize(t)
+	return &plan.CreateTable{Spec: catalog.TableSpec{Table: t, Owner: b.Config.Role}}, checkTableSize(b.Config.Catalog, t)
 }
 
 // addQueryColumn adds a column with the name and type of a query's output column.
@@ -294,7 +294,7 @@ func (b *binder) replaceView(old *catalog.Table, v *catalog.View, columns []bind
 	if err := b.checkRowTypeChange(old, next); err != nil {
 		return nil, err
 	}
-	return &plan.AlterTable{Spec: catalog.TableChange{Base: tableRefOf(old), Table: next}}, b.checkTableSize(next)
+	return &plan.AlterTable{Spec: catalog.TableChange{Base: tableRefOf(old), Table: next}}, checkTableSize(b.Config.Catalog, next)
 }
 
 // setWritable determines whether a view is automatically updatable. It fails if the view has a CHECK OPTION but is

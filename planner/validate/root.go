@@ -111,6 +111,10 @@ func (c *checker) assignments(input row, list []command.Assignment) {
 
 func (c *checker) checks(input row, list []command.RowCheck) {
 	for _, check := range list {
-		c.condition("the check of a row", input, check.Cond)
+		if check.Cast {
+			c.exprs("the domain of a column", input, check.Cond)
+		} else {
+			c.condition("the check of a row", input, check.Cond)
+		}
 	}
 }

@@ -34,7 +34,7 @@ func (ce *Enforcer) entriesCanWait(c *Set, x *catalog.Index) bool {
 		return r.Key.OnUpdate == catalog.Cascade && slices.ContainsFunc(r.Key.ParentColumns, func(i int) bool { return slices.Contains(x.Reads, i) })
 	}
 	t := c.Table
-	if ce.Plan.HasModifyingCTE() || ce.Catalog().RowRoutines(t) != nil || t.IndexRoutines() != nil || slices.ContainsFunc(c.Referrers, cascades) {
+	if ce.Plan.HasModifyingCTE() || ce.Catalog().WritesCallRoutines(t) || slices.ContainsFunc(c.Referrers, cascades) {
 		return false
 	}
 	switch ce.Plan.ExecutedPlan().Root.(type) {

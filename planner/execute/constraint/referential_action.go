@@ -156,6 +156,8 @@ type Action struct {
 	Serial []int         // the columns that take their values from sequences
 	// Chained means that a new key is the old key of another parent row.
 	Chained bool
+	// RowsNeedNode and CallsRoutines are catalog.Snapshot.RowsNeedNode and WritesCallRoutines for an update, and false for a delete.
+	RowsNeedNode, CallsRoutines bool
 }
 
 // planSearch returns the scan that finds the child rows of a batch of keys. It locks their table in the given mode.
@@ -216,7 +218,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 	child, deleted := b.Table, b.keys[0].new == nil
 	m := &plan.Modify{Kind: command.Update, Table: child, Access: search.Access, Program: search.Program}
 	m.Program.Volatile = action == catalog.SetDefault
-	var serial []int
+	a := &Action{Modify: m, Params: b.params(), Chained: chained}
 	if action == catalog.Cascade && deleted {
 		m.Kind = command.Delete
 	} else {
@@ -226,11 +228,17 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 			columns = b.Key.SetColumns
 		}
 		if action == catalog.SetDefault {
-			serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
+			a.Serial = slices.DeleteFunc(slices.Clone(columns), func(c int) bool { return !child.Columns[c].Serial })
 		}
 		set, err := ce.actionAssignments(ctx, b, action, columns)
 		if err == nil {
 			m.Program.Set, err = plan.WithGenerated(child, set)
+		}
+		snap := ce.Catalog()
+		a.RowsNeedNode = snap.RowsNeedNode(child)
+		a.CallsRoutines = snap.WritesCallRoutines(child)
+		if err == nil && !a.RowsNeedNode {
+			err = m.Program.AddDomainChecks(snap, child)
 		}
 		if err != nil {
 			return err
@@ -248,7 +256,7 @@ func (ce *Enforcer) applyReferentialAction(ctx context.Context, b keyBatch, acti
 		return ce.queueKeyChecks(ctx, rows)
 	}}
 	step.Declarer, _ = declaringTable(ce.Catalog(), child, b.Key.Name)
-	if err := ce.writer.ApplyAction(ctx, step, &Action{Modify: m, Params: b.params(), Serial: serial, Chained: chained}); err != nil {
+	if err := ce.writer.ApplyAction(ctx, step, a); err != nil {
 		return ce.NoteError(child, err)
 	}
 	if err := ce.Tx.Buffer.SpillIfLarge(ctx); err != nil || !stays {

@@ -107,15 +107,11 @@ func (cw constraintWrites) ApplyAction(ctx context.Context, s *constraint.Step, 
 func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *constraint.Action) (err error) {
 	m, child, event := a.Modify, a.Modify.Table, plan.TriggerEventOf(a.Modify.Kind)
 	sub.Env.Params = a.Params
-	snap := sub.Catalog()
 	usesSession := len(a.Serial) > 0 || slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return needsNode(s.Value) })
 	write := func() error {
-		if usesSession || child.HasRowTriggers(catalog.BeforeTrigger, event) || m.Kind == command.Update && snap.RowsNeedNode(child) ||
+		if usesSession || child.HasRowTriggers(catalog.BeforeTrigger, event) || a.RowsNeedNode ||
 			slices.ContainsFunc(m.Program.Set, func(s command.Assignment) bool { return slices.Contains(child.PrimaryKey, s.Column) }) {
 			return sub.updateOnNode(ctx, m, a.Serial)
-		}
-		if err := m.Program.AddDomainChecks(snap, child); err != nil {
-			return err
 		}
 		m.Program.Encoded = command.EncodePushdownExpr(&m.Program.PushdownExpr)
 		return sub.modify(ctx, m)
@@ -128,7 +124,7 @@ func (cw constraintWrites) applyAction(ctx context.Context, sub *Writer, a *cons
 		if sub.triggers, err = cw.wr.statementTriggers(); err == nil {
 			err = sub.Tx.Triggers.Nest(func() error { return sub.ActAsOwner(m, write) })
 		}
-	case usesSession || m.Kind == command.Update && (snap.RowRoutines(child) != nil || child.IndexRoutines() != nil):
+	case usesSession || a.CallsRoutines:
 		err = sub.ActAsOwner(m, write)
 	default:
 		err = write()

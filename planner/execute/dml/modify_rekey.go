@@ -158,7 +158,8 @@ func asModifyRows(snap *catalog.Snapshot, m *plan.Modify, serial []int) (*plan.M
 	t := m.Table
 	old := projection.AllColumns(t)
 	scan := &plan.Scan{Table: t, Access: m.Access, Program: m.Program, Columns: 2 * len(old), Lock: &plan.Lock{Mode: command.ForUpdate, Implied: true}}
-	scan.Program.Set, scan.Program.Project = nil, slices.Concat(old, old)
+	scan.Program.Set, scan.Program.Checks = nil, nil // ModifyRows assigns the values and checks their domains
+	scan.Program.Project = slices.Concat(old, old)
 	rows := &plan.ModifyRows{Kind: m.Kind, Table: t, Source: scan, OldRow: len(old), Serial: serial, Assigned: m.Assigned}
 	onNode := &plan.Project{Input: scan}
 	for i, x := range scan.Program.Project {
