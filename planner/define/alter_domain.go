@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/bind"
@@ -144,6 +145,10 @@ func (a *domainAlterer) errNoConstraint(name ast.Ident) error {
 // version, so that partitions reject the plans that may lack the constraint.
 func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) {
 	same := catalog.SameChecks(a.old.Domain.Checks, a.next.Domain.Checks)
+	mode := lockmode.AccessExclusive
+	if a.validated != nil { // as in PostgreSQL, readers continue
+		mode = lockmode.Share
+	}
 	after := *a.Config.Catalog
 	after.PutDefinition(a.next)
 	checks := make(map[object.OID][]catalog.CheckConstraint) // new constraints of the domain and its derived domains
@@ -198,7 +203,7 @@ func (a *domainAlterer) tableChanges() (changes []plan.AlteredTable, err error) 
 			}
 		}
 		a.Names.DependOnTable(t)
-		changes = append(changes, plan.AlteredTable{TableChange: catalog.TableChange{Base: tableRefOf(t), Table: next}, Violations: violations})
+		changes = append(changes, plan.AlteredTable{TableChange: catalog.TableChange{Base: tableRefOf(t), Table: next}, Violations: violations, Mode: mode})
 	}
 	slices.SortFunc(changes, func(a, b plan.AlteredTable) int { return cmp.Compare(a.Base.ID, b.Base.ID) })
 	return changes, nil

@@ -144,6 +144,7 @@ type TypeRewrite struct {
 type AlteredTable struct {
 	catalog.TableChange
 	Violations []command.ViolationQuery
+	Mode       lockmode.Mode // of the table's lock
 }
 
 // CreatesDatabase reports whether the change creates a database, which also needs an initial schema.

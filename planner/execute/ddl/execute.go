@@ -333,7 +333,7 @@ func (dx *executor) changeDefinitions(ctx context.Context, c *plan.ChangeDefinit
 		return dx.sendNotices(c.Notices)
 	}
 	for _, change := range c.Altered {
-		t, err := dx.alter(ctx, change.TableChange, lockmode.AccessExclusive)
+		t, err := dx.alter(ctx, change.TableChange, change.Mode)
 		if err != nil {
 			return err
 		}

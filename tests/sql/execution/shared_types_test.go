@@ -248,6 +248,19 @@ func testDomainValidationCoversConcurrentWrites(t *testing.T) {
 	s.want(validate, pgerror.CheckViolation)
 	s.exec("DELETE FROM old; " + drop)
 
+	// The validation takes SHARE, so readers neither block it nor wait for it.
+	other.exec("SET lock_timeout = '1s'; BEGIN; SELECT FROM old")
+	s.exec("BEGIN; " + add)
+	s.want("SELECT DISTINCT mode FROM pg_locks WHERE relation = 'old'::regclass AND mode <> 'AccessShareLock'", "ShareLock")
+	other.exec("SELECT FROM old FOR SHARE; COMMIT")
+	other.want("SELECT count(*) FROM old", "0")
+	other.want("INSERT INTO old VALUES (0)", pgerror.LockNotAvailable)
+	other.exec("BEGIN; SELECT FROM old")
+	s.exec("COMMIT")
+	other.want("INSERT INTO old VALUES (0)", pgerror.CheckViolation)
+	other.exec("ROLLBACK")
+	s.exec(drop)
+
 	// The validation cannot see a new column, so whichever commits later fails.
 	for _, sql := range []string{create, "ALTER TABLE bare ADD v d DEFAULT 0", "ALTER TABLE bare ALTER id TYPE d"} {
 		other.exec("BEGIN; " + sql)
