@@ -130,7 +130,7 @@ func (d *CatalogTxn) rebase(public *catalog.Snapshot) {
 		}
 		next = made
 	}
-	if d.published != nil && d.conflictsWithEnumRename(public, next) {
+	if d.published != nil && d.conflictsWithTypeChange(public, next) {
 		d.fail(errConcurrentSchemaChange())
 	}
 	d.published, d.merged = public, false

@@ -168,21 +168,21 @@ func (c *changeScope) dependsOn(other *changeScope) bool {
 	return false
 }
 
-// conflictsWithEnumRename reports whether a table or domain could be left with a stored label that no longer exists. A rename
-// that rewrites tables and domains changes only those that its transaction can see. next is public with the steps applied.
-func (d *CatalogTxn) conflictsWithEnumRename(public, next *catalog.Snapshot) bool {
-	return d.mayUseRenamedLabel(d.published, public, public, next) || d.mayUseRenamedLabel(public, next, d.published, public)
+// conflictsWithTypeChange reports whether a table or domain could be left with a stored label that no longer exists, or with
+// composite values that lack fields which it needs. A change of a type rewrites only what its transaction can see. next is public with the steps applied.
+func (d *CatalogTxn) conflictsWithTypeChange(public, next *catalog.Snapshot) bool {
+	return d.mayUseChangedValues(d.published, public, public, next) || d.mayUseChangedValues(public, next, d.published, public)
 }
 
-// mayUseRenamedLabel reports whether the changes from before to after may use a label that differs between original and renamed.
-func (d *CatalogTxn) mayUseRenamedLabel(original, renamed, before, after *catalog.Snapshot) bool {
-	if !renamed.StoredLabelChanged(original) {
+// mayUseChangedValues reports whether the changes from before to after may use a type whose stored values differ between original and renamed.
+func (d *CatalogTxn) mayUseChangedValues(original, renamed, before, after *catalog.Snapshot) bool {
+	if !renamed.StoredValuesChanged(original) {
 		return false
 	}
 	databaseOf := after.ForDatabase(0).DatabaseOf
 	users, databases := make(map[object.OID]bool), make(map[object.OID]bool)
 	for old := range persistent.Diff(original.Definitions, renamed.Definitions) {
-		if old != nil && old.Enum != nil {
+		if old != nil && (old.Enum != nil || old.Composite != nil) {
 			databases[original.ForDatabase(0).DatabaseOf(old.Schema)] = true
 			addUsers(users, after, old.OID)
 		}

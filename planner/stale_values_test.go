@@ -54,7 +54,8 @@ func TestTypeAlteredByCalledFunction(t *testing.T) {
 		{"item[]", undone + "RETURN ARRAY[x];", "SELECT f()", "42804"},
 		{"SETOF item", "x := ROW(1); RETURN NEXT x; ALTER TYPE item ALTER ATTRIBUTE a TYPE text;", "SELECT f()", "42804"},
 		{"item", "x := ROW(1); ALTER TYPE item ALTER ATTRIBUTE a TYPE text; RETURN x;", "SELECT f()", "42804"},
-		{"int", "ALTER TYPE item ADD ATTRIBUTE b int; RETURN 1;", "CREATE TABLE stored AS SELECT ROW(1)::item, f()", "55006"},
+		{"int", "ALTER TYPE item DROP ATTRIBUTE a; RETURN 1;", "CREATE TABLE stored AS SELECT ROW(1)::item, f()", "55006"},
+		{"int", "ALTER TYPE item ADD ATTRIBUTE b int; RETURN 1;", "CREATE TABLE stored AS SELECT ARRAY[ROW(1)::item], f()", "0A000"},
 	} {
 		s := newRunAsSession(t)
 		s.must("CREATE TYPE item AS (a int)", "CREATE FUNCTION f() RETURNS "+c.returns+" LANGUAGE plpgsql AS $$ DECLARE x item; BEGIN "+c.body+" END $$")
@@ -62,6 +63,14 @@ func TestTypeAlteredByCalledFunction(t *testing.T) {
 			t.Errorf("%s: %v, want SQLSTATE %s", c.body, err, c.code)
 		}
 	}
+}
+
+// TestAttributeAddedByCalledFunction checks that the values which the calling statement stores gain the attribute.
+func TestAttributeAddedByCalledFunction(t *testing.T) {
+	newRunAsSession(t).must("CREATE TYPE item AS (a int)",
+		"CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN ALTER TYPE item ADD ATTRIBUTE b int; RETURN 1; END'",
+		"CREATE TABLE stored AS SELECT ROW(1)::item AS v, f()",
+		"DO $$ BEGIN ASSERT (SELECT v::text FROM stored) = '(1,)'; END $$")
 }
 
 // TestStaleValueInQueuedEvent checks that a deferred trigger stores its row's values with their current type.

@@ -13,6 +13,63 @@ type Composite struct {
 	// Attributes lists the attributes in order of creation. A dropped attribute keeps its position. Only Name, Type,
 	// Domain, Dropped and the collation are set, and Domain has no constraints; Snapshot.Fields adds them.
 	Attributes []Column `json:"attributes"`
+	// Extended means that attributes have been added or renamed without a rewrite. A stored value may then lack the last fields, or
+	// have their former names. It needs format.ExtendedComposites.
+	Extended bool `json:"extended,omitempty"`
+}
+
+// ExtendedFields returns the fields of t if it is a composite type that is Extended, and otherwise nil.
+func (o *Objects) ExtendedFields(t datum.Type) *datum.RowType {
+	if !t.IsComposite() {
+		return nil
+	}
+	return o.extendedFields.Get(object.OID(t.OID))
+}
+
+func (o *Objects) listExtendedFields(d *Definition) {
+	if d.Composite == nil || !d.Composite.Extended {
+		return
+	}
+	row := &datum.RowType{}
+	for _, a := range d.Composite.Attributes {
+		if !a.Dropped {
+			row.Names = append(row.Names, a.Name)
+			row.Types = append(row.Types, a.Type)
+		}
+	}
+	o.extendedFields.Set(d.OID, row)
+}
+
+// Extend gives a stored value of type t the current fields of that type, if it is Extended.
+func (o *Objects) Extend(v datum.Datum, t datum.Type) (datum.Datum, error) {
+	if row := o.ExtendedFields(t); row != nil {
+		return datum.ExtendRecord(v, row)
+	}
+	return v, nil
+}
+
+// ExtendRow applies Extend to a stored row of t, in place. The row may be nil.
+func (o *Objects) ExtendRow(t *Table, row []datum.Datum) (err error) {
+	for i := 0; i < min(len(row), len(t.Columns)) && o.extendedFields.Len() > 0 && err == nil; i++ {
+		row[i], err = o.Extend(row[i], t.Columns[i].Type)
+	}
+	return err
+}
+
+// NeedsCurrentFields reports whether a constraint, a generated column or an index uses a composite column other than by selecting
+// its fields. Nothing extends the values for them, so all rows must have the current fields.
+func (t *Table) NeedsCurrentFields(column int) bool {
+	isKey := func(x Index) bool {
+		return slices.ContainsFunc(x.Keys, func(k IndexKey) bool { return k.Column == column })
+	}
+	stored := t.derivingExprs()
+	for i := range t.Checks {
+		stored = append(stored, t.Checks[i].Expr)
+	}
+	return t.Columns[column].Domain != nil || slices.ContainsFunc(t.Indexes, isKey) || slices.ContainsFunc(stored, func(encoded []byte) bool {
+		x, err := expr.Decode(encoded)
+		return err == nil && expr.ReadsWholeValue(x, column)
+	})
 }
 
 // RowType returns the composite type of the table's rows. Its fields are the columns that are neither dropped nor
@@ -22,7 +79,7 @@ func (t *Table) RowType() datum.Type { return datum.TableRow(uint32(t.OID)) }
 // RowDefinition describes the table's row type. The definition is not stored and has no Entry: the type changes with
 // the table and has the table's owner.
 func (t *Table) RowDefinition() *Definition {
-	return &Definition{OID: object.OID(t.RowType().OID), Class: TypeClass, Schema: t.Schema, Name: t.Name, Composite: &Composite{t.Columns}}
+	return &Definition{OID: object.OID(t.RowType().OID), Class: TypeClass, Schema: t.Schema, Name: t.Name, Composite: &Composite{Attributes: t.Columns}}
 }
 
 // TableOfRow returns the table or view whose row type is t, or is the element type of t. It returns nil for other

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -111,19 +112,25 @@ func (e *Enum) Relabel(v datum.Datum) (_ datum.Datum, other bool) {
 	return v, false
 }
 
-// Relabelled reports whether any enum value has been renamed since the snapshot old.
-func (s *Snapshot) Relabelled(old *Snapshot) bool {
-	return s.anyLabelDiffers(old, func(v EnumValue) string { return v.Label })
+// ValuesChanged reports whether an enum value has been renamed, or a composite type extended, since the snapshot old.
+func (s *Snapshot) ValuesChanged(old *Snapshot) bool {
+	return s.anyValuesDiffer(old, func(v EnumValue) string { return v.Label })
 }
 
-// StoredLabelChanged reports whether a rename since the snapshot old has rewritten the stored copies of an enum value.
-func (s *Snapshot) StoredLabelChanged(old *Snapshot) bool {
-	return s.anyLabelDiffers(old, EnumValue.storedLabel)
+// StoredValuesChanged is like ValuesChanged, but ignores a renamed value that has kept its stored label.
+func (s *Snapshot) StoredValuesChanged(old *Snapshot) bool {
+	return s.anyValuesDiffer(old, EnumValue.storedLabel)
 }
 
-func (s *Snapshot) anyLabelDiffers(old *Snapshot, label func(EnumValue) string) bool {
+func (s *Snapshot) anyValuesDiffer(old *Snapshot, label func(EnumValue) string) bool {
 	for was, d := range persistent.Diff(old.Definitions, s.Definitions) {
-		if d == nil || d.Enum == nil || was == nil || was.Enum == nil {
+		if d == nil || was == nil {
+			continue
+		}
+		if d.Composite != nil && d.Composite.Extended && !reflect.DeepEqual(d.Composite, was.Composite) {
+			return true
+		}
+		if d.Enum == nil || was.Enum == nil {
 			continue
 		}
 		for _, v := range was.Enum.Values {

@@ -45,7 +45,14 @@ func (s *Snapshot) DerivesFromLabels(enum object.OID) bool {
 }
 
 func (t *Table) derivesFromLabels() bool {
-	var list [][]byte
+	return slices.ContainsFunc(t.derivingExprs(), func(encoded []byte) bool {
+		x, err := expr.Decode(encoded)
+		return err == nil && expr.ShowsLabels(x)
+	})
+}
+
+// derivingExprs returns the encoded expressions of the table's generated columns, indexes and partition key.
+func (t *Table) derivingExprs() (list [][]byte) {
 	for i := range t.Columns {
 		if c := &t.Columns[i]; c.Generated != nil && !c.Dropped {
 			list = append(list, c.Generated.Expr)
@@ -65,10 +72,7 @@ func (t *Table) derivesFromLabels() bool {
 	for _, e := range t.DivisionExprs() {
 		list = append(list, *e)
 	}
-	return slices.ContainsFunc(list, func(encoded []byte) bool {
-		x, err := expr.Decode(encoded)
-		return err == nil && expr.ShowsLabels(x)
-	})
+	return list
 }
 
 // LabelSet collects the renamed values of the enums that a command can show. Partitions have no catalog, so the command carries them.

@@ -34,6 +34,7 @@ type Objects struct {
 	definitionIndex termIndex[object.OID]
 	overloads       persistent.Map[QualifiedName, []*Definition] // in OID order
 	renamedValues   persistent.Map[object.OID, []datum.Datum]    // see RenamedValues
+	extendedFields  persistent.Map[object.OID, *datum.RowType]   // see ExtendedFields
 }
 
 // TableByOID returns the table with the given OID, or nil if there is none.
@@ -107,6 +108,7 @@ func (o *Objects) PutDefinition(d *Definition) {
 	o.DefinitionOIDs.Set(d.FullName(), d.OID)
 	o.definitionIndex.set(d.OID, d.terms())
 	o.listRenamedValues(d)
+	o.listExtendedFields(d)
 	if name, ok := d.overloadedName(); ok {
 		list := append(o.Overloads(name), d)
 		slices.SortFunc(list, compareDefinitions)
@@ -123,9 +125,10 @@ func (o *Objects) RemoveDefinition(id object.OID) {
 	}
 }
 
-// unlistDefinition removes the names and the labels of d.
+// unlistDefinition removes the names, labels and fields of d.
 func (o *Objects) unlistDefinition(d *Definition) {
 	o.renamedValues.Delete(d.OID)
+	o.extendedFields.Delete(d.OID)
 	if o.DefinitionOIDs.Get(d.FullName()) == d.OID {
 		o.DefinitionOIDs.Delete(d.FullName())
 	}

@@ -197,6 +197,10 @@ var DomainReferences = Feature{14}
 // values in command.EvalContext.Format.
 var StoredLabels = Feature{14}
 
+// ExtendedComposites lets stored values keep their fields when their composite type gains or renames an attribute. It adds
+// catalog.Composite.Extended, and the function current_fields.
+var ExtendedComposites = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

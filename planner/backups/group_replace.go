@@ -183,6 +183,9 @@ func (p *replacement) sortVersions(ctx context.Context, m *tableMatch, export *s
 			if version == restoredVersion {
 				row = m.convert(row)
 			}
+			if err := p.wr.Catalog().ExtendRow(m.Table, row); err != nil {
+				return err
+			}
 			id, err := plan.IDOf(m.Table, row)
 			if err != nil {
 				return err

@@ -190,7 +190,7 @@ func New(ctx context.Context, c Config) *Binder {
 	*dml = dmlBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
 		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
 		builder: builder, optimizer: optimizer}
-	*builder = planBuilder{ctx: ctx, budget: budget, collations: &exprs.collations, folder: expr.ConstantFolder{Interrupt: ctx}}
+	*builder = planBuilder{ctx: ctx, config: config, budget: budget, collations: &exprs.collations, folder: expr.ConstantFolder{Interrupt: ctx}}
 	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Rules: c.Rules, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 

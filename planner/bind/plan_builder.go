@@ -16,6 +16,7 @@ import (
 // the queries, folding constants and encoding the pushed-down expressions.
 type planBuilder struct {
 	ctx        context.Context
+	config     *Config
 	budget     *Budget
 	collations *collationBinder
 
@@ -97,8 +98,8 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 // list is sent once per element.
 const maxPushdownSize = 2 << 20
 
-// preparePushdown makes p executable by partitions. It folds constants and replaces session-dependent
-// subexpressions with lazy parameters.
+// preparePushdown makes p executable by partitions. It folds constants, extends stored composite values, and replaces
+// session-dependent subexpressions with lazy parameters.
 func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	fold := func(e expr.Expr) (expr.Expr, error) {
 		if expr.Size(e) > maxPushdownSize {
@@ -107,7 +108,11 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 		if err := b.budget.reserveNodes(expr.Size(e)); err != nil {
 			return nil, err
 		}
-		return b.folder.Fold(e)
+		e, err := b.folder.Fold(e)
+		if err != nil || !expr.MayHoldEnums(e) {
+			return e, err
+		}
+		return expr.WithCurrentFields(b.ctx, e, b.config.Catalog.ExtendedFields)
 	}
 	if err := b.eachExpr(&p.PushdownExpr, fold); err != nil {
 		return err

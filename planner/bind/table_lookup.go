@@ -40,10 +40,22 @@ type Resolver struct {
 	overloads        map[catalog.QualifiedName][]*catalog.Definition // the routine and operator names that were looked up
 }
 
+// dependOnComposites records the composite types of t's columns, because they can change without t.
+func (r *Resolver) dependOnComposites(t *catalog.Table) {
+	for i := range t.Columns {
+		if c := &t.Columns[i]; c.Type.IsComposite() && !c.Dropped {
+			if d := r.config.Catalog.Definitions.Get(object.OID(c.Type.OID)); d != nil {
+				r.dependOnDefinition(d)
+			}
+		}
+	}
+}
+
 // addDependencies stores in p the catalog objects that it depends on.
 func (r *Resolver) addDependencies(p *plan.Plan) {
 	for _, t := range r.tables {
 		r.dependOnDomains(t)
+		r.dependOnComposites(t)
 	}
 	p.Tables, p.Definitions, p.Schemas, p.ShadowingNames = r.tables, r.definitions, r.schemas, r.searchPathMisses
 	p.LockModes, p.Watched = r.lockModes, append(p.Watched, r.watched...)

@@ -373,6 +373,9 @@ func (a *tableAlterer) finish(ctx context.Context) error {
 	if err := checkTableSize(a.binder.Config.Catalog, a.table); err != nil {
 		return err
 	}
+	if err := a.extendComposites(); err != nil {
+		return err
+	}
 	a.plan.Spec.Table = a.table
 	if a.plan.PlanRewrite = a.rewritePlanner(); a.plan.PlanRewrite != nil {
 		a.table.Rewrites++

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -77,7 +79,8 @@ func (b *binder) setAttributeType(d *catalog.Definition, a *catalog.Column, name
 	return b.setCollation(a, collation, t)
 }
 
-// alterAttributes binds ALTER TYPE ... ADD, DROP, ALTER or RENAME ATTRIBUTE.
+// alterAttributes binds ALTER TYPE ... ADD, DROP, ALTER or RENAME ATTRIBUTE. Stored values identify their fields by position. They
+// remain valid if attributes are only added and renamed; see catalog.Composite.Extended.
 func (b *binder) alterAttributes(d catalog.Definition, actions []ast.AlterAction) (*plan.Plan, error) {
 	if d.Composite == nil {
 		return nil, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", d.Name)
@@ -88,7 +91,7 @@ func (b *binder) alterAttributes(d catalog.Definition, actions []ast.AlterAction
 		return nil, err
 	}
 	old := d.Composite
-	d.Composite = &catalog.Composite{Attributes: slices.Clone(old.Attributes)}
+	d.Composite = &catalog.Composite{Attributes: slices.Clone(old.Attributes), Extended: old.Extended}
 	out := &plan.ChangeDefinitions{}
 	for _, action := range actions {
 		if drop, ok := action.(*ast.DropColumn); ok && drop.IfExists && findAttribute(&d, drop.Name.Name) == nil {
@@ -96,6 +99,16 @@ func (b *binder) alterAttributes(d catalog.Definition, actions []ast.AlterAction
 		} else if err := b.alterAttribute(&d, action); err != nil {
 			return nil, err
 		}
+	}
+	keepsFields := slices.EqualFunc(old.Attributes, d.Composite.Attributes[:len(old.Attributes)], func(a, b catalog.Column) bool { return a.Dropped == b.Dropped })
+	if keepsFields && !retypes && b.Config.Catalog.Cluster.Has(format.ExtendedComposites) {
+		d.Composite.Extended = true
+		for _, t := range tables {
+			if err := b.checkNewAttributes(t, old, d.Composite); err != nil {
+				return nil, err
+			}
+		}
+		tables = slices.DeleteFunc(tables, func(t *catalog.Table) bool { return !needsCurrentFields(t, d.OID) })
 	}
 	out.Change.Set, out.TypeRewrite = []catalog.Definition{d}, &plan.TypeRewrite{Catalog: b.Config.Catalog.Version}
 	for _, t := range tables {
@@ -218,12 +231,53 @@ func (b *binder) tablesToRewrite(d *catalog.Definition, canRewrite bool) (tables
 	return tables, nil
 }
 
+// checkNewAttributes fails if t cannot store an attribute that next adds to old.
+func (b *binder) checkNewAttributes(t *catalog.Table, old, next *catalog.Composite) error {
+	for _, c := range next.Attributes[len(old.Attributes):] {
+		if err := b.checkColumnType(t, c.Type); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsCurrentFields reports whether catalog.Table.NeedsCurrentFields is true for a column of the given composite type.
+func needsCurrentFields(t *catalog.Table, typ object.OID) bool {
+	for i, c := range t.Columns {
+		if !c.Dropped && c.Type.OID == uint32(typ) && t.NeedsCurrentFields(i) {
+			return true
+		}
+	}
+	return false
+}
+
+// extendComposites schedules a rewrite of each column of an extended composite type that begins to need the current fields.
+func (a *tableAlterer) extendComposites() error {
+	if a.table.IsView() || a.table.Division != nil {
+		return nil
+	}
+	for i, old := range a.base.Columns {
+		c := &a.table.Columns[i]
+		if c.Dropped || c.Type != old.Type || a.binder.Config.Catalog.ExtendedFields(c.Type) == nil {
+			continue
+		}
+		rewritten := slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == i })
+		if rewritten || a.base.NeedsCurrentFields(i) || !a.table.NeedsCurrentFields(i) {
+			continue
+		}
+		if a.plan.Concurrently {
+			return pgerror.NotSupported("CREATE INDEX CONCURRENTLY on whole values of a composite type that has been altered").
+				WithHint("Omit CONCURRENTLY, or index the fields of column %q.", c.Name)
+		}
+		a.rewriteColumn(i, expr.NewColumn(i, c.Type, c.Name)) // reading the column extends it
+	}
+	return nil
+}
+
 // rewriteComposites returns the change that converts the columns of t from the attributes old to those of d.
 func (b *binder) rewriteComposites(t *catalog.Table, d *catalog.Definition, old *catalog.Composite) (*plan.AlterTable, error) {
-	for _, c := range d.Composite.Attributes[len(old.Attributes):] {
-		if err := b.checkColumnType(t, c.Type); err != nil {
-			return nil, err
-		}
+	if err := b.checkNewAttributes(t, old, d.Composite); err != nil {
+		return nil, err
 	}
 	a := newTableAlterer(b, t)
 	for i, c := range t.Columns {

@@ -1,6 +1,7 @@
 package publication
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -235,7 +236,11 @@ func (s *sender) sendChange(ctx context.Context, c rowChange) error {
 	if err != nil {
 		return err
 	}
-	s.encoder.format.Labels = s.orderer.rules.catalog // as of the commit
+	types := s.orderer.rules.catalog // as of the commit
+	if err := cmp.Or(types.ExtendRow(r.table, before), types.ExtendRow(r.table, after)); err != nil {
+		return err
+	}
+	s.encoder.format.Labels = types
 	return s.send(ctx, r.minBytes(before, after), func(b []byte) []byte { return s.encoder.appendChange(b, r, before, after) }, r)
 }
 

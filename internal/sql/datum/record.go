@@ -2,6 +2,7 @@ package datum
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
@@ -43,6 +44,19 @@ func NewRecord(t *RowType, fields []Datum) (Datum, error) {
 		}
 	}
 	return Datum{kind: KindRecord, n: escaped, m: size, x: &outOfLineData{row: t, arr: Array{Elems: fields}}}, nil
+}
+
+// ExtendRecord converts a value that has the first fields of t, possibly under other names, to t. The remaining fields are NULL.
+// It returns any other value unchanged.
+func ExtendRecord(d Datum, t *RowType) (Datum, error) {
+	row, stored := d.Record()
+	if row == nil || len(stored) > len(t.Types) || slices.Equal(row.Names, t.Names) ||
+		!slices.EqualFunc(row.Types, t.Types[:len(stored)], Type.Is) {
+		return d, nil
+	}
+	fields := make([]Datum, len(t.Types))
+	copy(fields, stored)
+	return NewRecord(t, fields)
 }
 
 // escapeCount estimates the number of quotes and backslashes in the value's text form. Each of them is doubled when

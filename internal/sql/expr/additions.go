@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
+	"github.com/ssmr/ssmr/internal/sql/expr/rowfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/searchfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
@@ -34,6 +35,7 @@ func additions() []addition {
 		{feature: format.LogicalMessages, functions: oidsOf(systemfn.MessageFunctions())},
 		{feature: format.CaseRules, functions: oidsOf(textfn.LanguageFunctions())},
 		{feature: format.AllAccents, functions: oidsOf(searchfn.AllAccentsFunctions())},
+		{feature: format.ExtendedComposites, functions: oidsOf(rowfn.CompositeFunctions())},
 		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
 	}
 	for _, x := range bundled.All() {

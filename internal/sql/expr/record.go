@@ -105,11 +105,52 @@ func (e *Field) Eval(env *Env) (datum.Datum, error) {
 		return datum.Datum{}, err
 	}
 	t, fields := v.Record()
+	if e.Index >= len(fields) && e.isOfCompositeColumn() { // the attribute was added after the value was stored
+		return datum.Null, nil
+	}
 	if e.Index >= len(fields) || t.Types[e.Index].OID != e.Typ.OID {
 		return datum.Datum{}, pgerror.New(pgerror.DatatypeMismatch, "field %d of the row does not have type %s", e.Index+1, e.Typ).
 			WithHint("The row's type may have been altered while the statement was running.")
 	}
 	return fields[e.Index], nil
+}
+
+func (e *Field) isOfCompositeColumn() bool {
+	c, ok := e.Row.(*Column)
+	return ok && c.Typ.IsComposite() && !c.Typ.IsTableRow()
+}
+
+// ReadsWholeValue reports whether x uses a column other than by selecting its fields.
+func ReadsWholeValue(x Expr, column int) (found bool) {
+	Walk(x, func(x Expr) bool {
+		switch x := x.(type) {
+		case *Field:
+			return !x.isOfCompositeColumn()
+		case *Column:
+			found = found || x.Index == column
+		}
+		return true
+	})
+	return found
+}
+
+// WithCurrentFields makes x apply datum.ExtendRecord to each column for whose type fieldsOf does not return nil.
+func WithCurrentFields(stop Interrupter, x Expr, fieldsOf func(datum.Type) *datum.RowType) (Expr, error) {
+	return rewrite(stop, x, hasEnums, func(x Expr) (Expr, error) {
+		c, ok := x.(*Column)
+		if !ok {
+			return x, nil
+		}
+		row := fieldsOf(c.Typ)
+		if row == nil {
+			return x, nil
+		}
+		template, err := datum.NewRecord(row, make([]datum.Datum, len(row.Types)))
+		if err != nil {
+			return nil, err
+		}
+		return NewFunction("current_fields", c, NewConst(template, c.Typ))
+	})
 }
 
 // allNull implements IS [NOT] NULL for rows. It reports whether every field is NULL. If the parameter not is true,

@@ -143,8 +143,8 @@ func (dx *executor) createTable(ctx context.Context, c *plan.CreateTable) error 
 
 // lockWithParents takes the lock own, which is zero for a new table. It also locks the parent tables of
 // the new foreign keys in the requested descriptor, wanted, because their descriptors change too. It returns
-// ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed, because the
-// descriptor may contain the old label.
+// ErrReplan if a parent table has changed since planning. It also does so if an enum label was renamed or a composite type
+// extended, because the descriptor may depend on the old definition.
 func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, own locking.TableLock) (release func(), err error) {
 	var parents []*catalog.Table
 	for _, p := range dx.Plan.Tables {
@@ -170,7 +170,7 @@ func (dx *executor) lockWithParents(ctx context.Context, wanted *catalog.Table, 
 		now := dx.Catalog().Tables.Get(p.ID)
 		return (now == nil || now.Version != p.Version) && dx.Tx.OwnedTable(p.ID) == nil
 	}
-	if slices.ContainsFunc(parents, changed) || dx.svc.deps.Catalog.Catalog().Relabelled(dx.startCatalog) {
+	if slices.ContainsFunc(parents, changed) || dx.svc.deps.Catalog.Catalog().ValuesChanged(dx.startCatalog) {
 		release()
 		return nil, routing.ErrReplan
 	}

@@ -65,6 +65,9 @@ func (in *insertExecution) upsert(ctx context.Context) error {
 		for n, i := range columns {
 			was[i] = have[len(t.PrimaryKey)+n]
 		}
+		if err := wr.Catalog().ExtendRow(t, was); err != nil {
+			return err
+		}
 		if revision := wr.OwnRevision(); revision != 0 {
 			if _, own := wr.Tx.ReadWriteSet().OwnWrite(row.ID); own {
 				was[m.NewRevision] = datum.NewInt(int64(revision))

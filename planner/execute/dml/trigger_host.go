@@ -99,3 +99,6 @@ func (h triggerHost) Test(cond expr.Expr, row []datum.Datum) (bool, error) {
 	ok, _, err := expr.EvalBool(cond, env)
 	return ok, err
 }
+
+// Catalog implements trigger.Host.
+func (h triggerHost) Catalog() *catalog.Snapshot { return h.wr.Catalog() }

@@ -19,6 +19,8 @@ type Host interface {
 	Call(ctx context.Context, ev *Event) (datum.Datum, error)
 	// Defer takes over the event of a constraint trigger that is currently deferred. It reports whether it did.
 	Defer(ctx context.Context, ev *Event) (bool, error)
+	// Catalog returns the catalog that the statement sees.
+	Catalog() *catalog.Snapshot
 	// Test evaluates a WHEN condition.
 	Test(cond expr.Expr, row []datum.Datum) (bool, error)
 }

@@ -250,6 +250,12 @@ func (w *Write) record(row []datum.Datum) (datum.Datum, error) {
 	fields := make([]datum.Datum, len(w.visible))
 	for n, i := range w.visible {
 		fields[n] = row[i]
+		if t := w.rowType.Types[n]; t.IsComposite() {
+			var err error
+			if fields[n], err = w.statement.host.Catalog().Extend(row[i], t); err != nil {
+				return datum.Null, err
+			}
+		}
 	}
 	return datum.NewRecord(w.rowType, fields)
 }
@@ -283,12 +289,14 @@ func (w *Write) event(g boundTrigger, rows *rowImages) (*Event, error) {
 func (w *Write) conditionRow(rows *rowImages) []datum.Datum {
 	input := make([]datum.Datum, catalog.TriggerSlot(len(w.table.Columns), false))
 	input[catalog.TriggerSlot(catalog.WholeRow, false)], input[catalog.TriggerSlot(catalog.WholeRow, true)] = rows.oldRecord, rows.newRecord
-	for _, i := range w.visible {
+	_, oldFields := rows.oldRecord.Record() // unlike the rows, they have the current fields of composite values
+	_, newFields := rows.newRecord.Record()
+	for n, i := range w.visible {
 		if rows.old != nil {
-			input[catalog.TriggerSlot(i, false)] = rows.old[i]
+			input[catalog.TriggerSlot(i, false)] = oldFields[n]
 		}
 		if rows.new != nil {
-			input[catalog.TriggerSlot(i, true)] = rows.new[i]
+			input[catalog.TriggerSlot(i, true)] = newFields[n]
 		}
 	}
 	return input

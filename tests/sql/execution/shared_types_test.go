@@ -65,8 +65,8 @@ func testCostOfChangingSharedTypes(t *testing.T) {
 		{"ALTER TYPE mood OWNER TO keeper", constant},
 		{"ALTER TYPE mood RENAME TO feeling", constant},
 		{"ALTER TYPE feeling SET SCHEMA shared", constant},
-		{"ALTER TYPE pair ADD ATTRIBUTE b int", rewrites},
-		{"ALTER TYPE pair RENAME ATTRIBUTE b TO c", rewrites},
+		{"ALTER TYPE pair ADD ATTRIBUTE b int", constant},
+		{"ALTER TYPE pair RENAME ATTRIBUTE b TO c", constant},
 		{"ALTER TYPE pair DROP ATTRIBUTE c", rewrites},
 		{"ALTER TYPE pair RENAME TO couple", constant},
 	} {
@@ -141,6 +141,47 @@ func testRenamedLabelsInCluster(t *testing.T) {
 	admin.exec("RESTORE DATABASE postgres AS later FROM " + after)
 	check(nodes[1].in("earlier"), "free", "paid")
 	check(nodes[2].in("later"), "paid", "gold")
+}
+
+// TestExtendedCompositesInCluster adds an attribute while other sessions use the type, and restores values that lack it.
+func TestExtendedCompositesInCluster(t *testing.T) { testcluster.Run(t, testExtendedCompositesInCluster) }
+
+func testExtendedCompositesInCluster(t *testing.T) {
+	nodes := startNodes(t, 3, harness.Hash, "--partitions", "2")
+	admin, other, url := nodes[0], nodes[1], "'file://"+t.TempDir()+"'"
+	admin.exec(`CREATE TYPE pair AS (a int); CREATE TABLE t (id int PRIMARY KEY, c pair) WITH ('placement.group' = 'id');
+		INSERT INTO t VALUES (1, ROW(1))`)
+	const (
+		all      = "SELECT to_jsonb(c) FROM t ORDER BY id"
+		complete = "ALTER TABLE t ADD CHECK (NOT c IS NOT NULL OR (c).a < 0) NOT VALID"
+		want     = `{"a": 1, "b": null},{"a": 2, "b": null}`
+	)
+	nodes[2].want(all, `{"a": 1}`)
+
+	// A constraint on whole values conflicts with the change, whichever commits first.
+	other.exec("BEGIN; " + complete)
+	admin.exec("ALTER TYPE pair RENAME ATTRIBUTE a TO x")
+	other.want("COMMIT", pgerror.SerializationFailure)
+	admin.exec("BEGIN; ALTER TYPE pair RENAME ATTRIBUTE x TO a")
+	other.exec("CREATE INDEX whole ON t (c)")
+	admin.want("COMMIT", pgerror.SerializationFailure)
+	admin.exec("DROP INDEX whole; ALTER TYPE pair RENAME ATTRIBUTE x TO a")
+
+	// A writer does not.
+	other.exec("BEGIN; INSERT INTO t VALUES (2, ROW(2))")
+	admin.exec("ALTER TYPE pair ADD ATTRIBUTE b int")
+	other.want(all, want)
+	other.exec("COMMIT")
+	nodes[2].want(all, want)
+
+	admin.exec("BACKUP DATABASE postgres TO " + url)
+	admin.exec("RESTORE DATABASE postgres AS restored FROM " + url)
+	other.in("restored").want(all, want)
+	admin.want("CREATE INDEX CONCURRENTLY ON t (c)", pgerror.FeatureNotSupported)
+	admin.exec("DELETE FROM t WHERE id = 1; " + complete)
+	admin.exec("RESTORE GROUP t WHERE id = 1 FROM " + url)
+	admin.exec("UPDATE t SET id = id")
+	admin.want(all, want)
 }
 
 // TestWritesFollowDomainChanges repeats each kind of write while its domain changes and its table does not. The statements

@@ -131,7 +131,7 @@ func typeNumber(oid uint32) uint32 {
 
 // fixedScripts lists the scripts that TestMatchesPostgres always runs on each configuration other than single.
 var fixedScripts = map[string][]string{
-	"cluster":  {"aggregates", "constraints", "deferrable", "exclusion", "first_need", "foreign_keys", "hstore", "joins", "ltree", "modify", "referential_sets", "stored_labels", "transactions"},
+	"cluster":  {"aggregates", "constraints", "deferrable", "exclusion", "extended_composites", "first_need", "foreign_keys", "hstore", "joins", "ltree", "modify", "referential_sets", "stored_labels", "transactions"},
 	"indirect": {"constraints", "foreign_keys", "groups", "modify", "own_writes", "primary_keys", "transactions"},
 	"auto":     {"definitions", "foreign_keys", "modify", "transactions", "trigger_firing"},
 	"tiny":     {"aggregates", "deferred_batches", "joins", "modify", "referential_sets", "trigger_firing", "windows"},

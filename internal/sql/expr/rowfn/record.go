@@ -1,6 +1,8 @@
 package rowfn
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -31,8 +33,27 @@ func compareRows(op sqlfn.Opcode) sqlfn.GeneralFn {
 	}
 }
 
-// Functions returns the definitions of the record comparisons and the functions of system columns.
-func Functions() []sqlfn.Def { return append(recordFunctions(), rowFunctions()...) }
+// Functions returns the definitions of the functions of records and of system columns.
+func Functions() []sqlfn.Def {
+	return slices.Concat(recordFunctions(), rowFunctions(), CompositeFunctions())
+}
+
+// CompositeFunctions returns current_fields(value, template), which is specific to ssmr. It applies datum.ExtendRecord to a stored
+// value. The template is a value of the current composite type, which partitions do not know.
+func CompositeFunctions() []sqlfn.Def {
+	return []sqlfn.Def{sqlfn.Define(90282, "current_fields", "anyelement,anyelement", "anyelement", "", currentFields)}
+}
+
+func currentFields(env *sqlfn.Env, _ sqlfn.Call, a []datum.Datum) (datum.Datum, error) {
+	row, _ := a[1].Record()
+	if row == nil {
+		return a[0], nil
+	}
+	if err := env.Spend(sqlfn.ElementWork * int64(len(row.Types))); err != nil {
+		return datum.Null, err
+	}
+	return datum.ExtendRecord(a[0], row)
+}
 
 // recordFunctions returns the functions of records, with their PostgreSQL OIDs.
 func recordFunctions() []sqlfn.Def {

@@ -9,6 +9,8 @@ CREATE TABLE indexed (id int PRIMARY KEY, code text NOT NULL UNIQUE, secret text
 ALTER TABLE indexed REPLICA IDENTITY USING INDEX indexed_code_key;
 CREATE TABLE other.types (id int8 PRIMARY KEY, a bool, b float4, c bytea, d date, e timestamptz, f interval, g jsonb, h uuid, i text[], j inet, k char(3), l pg_lsn);
 CREATE TABLE moods (id int PRIMARY KEY, list mood[]);
+CREATE TYPE pair AS (a int);
+CREATE TABLE pairs (id int PRIMARY KEY, p pair);
 CREATE PUBLICATION p FOR ALL TABLES;
 CREATE PUBLICATION "Some" FOR TABLE t, indexed (id, code);
 CREATE PUBLICATION inserts FOR TABLES IN SCHEMA other, TABLE whole WITH (publish = 'insert');
@@ -37,6 +39,9 @@ ALTER TYPE mood RENAME VALUE 'ok' TO 'fine';
 INSERT INTO moods VALUES (2, '{sad,fine}');
 ALTER TYPE mood RENAME VALUE 'sad' TO 'low';
 UPDATE moods SET id = 3 WHERE id = 1;
+INSERT INTO pairs VALUES (1, ROW(1));
+ALTER TYPE pair ADD ATTRIBUTE b text;
+UPDATE pairs SET id = 2;
 ALTER TABLE t RENAME name TO title;
 UPDATE t SET price = 4 WHERE id = 1;
 ALTER TABLE other.types ALTER id TYPE numeric;
