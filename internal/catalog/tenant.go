@@ -15,8 +15,3 @@ func (t *Table) SharedByTenants(table func(object.OID) *Table) bool {
 	}
 	return t != nil && t.Shared
 }
-
-// HasChosenGroups reports whether a user has put t into placement groups. Unless these are the tenants, all tenants share t.
-func (t *Table) HasChosenGroups() bool {
-	return t.Grouped() && t.Spread.Reason == "" && t.Placement.AwaitedKey == ""
-}

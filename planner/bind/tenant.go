@@ -36,6 +36,9 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 	switch {
 	case err != nil:
 		return nil, err
+	case b.config.Tenant.WantsAllRows:
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "query would be affected by %s for table %q", plan.TenantSetting, t.Name).
+			WithDetail("The key is empty, and row_security is off.").WithHint("Use a role that has no default for %s, or set a key.", plan.TenantSetting)
 	case t.InSchemaGroup():
 		return expr.NewOperator("=", expr.NewConst(datum.NewText(b.config.Catalog.SchemaGroupKey(t)), datum.Text), key)
 	case t.Placement.Group.Columns > 1:
@@ -276,12 +279,10 @@ func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 		return false
 	case t.View != nil:
 		return b.readsOnlySharedTables(t.View, groups)
-	case t.HasChosenGroups():
-		return true
 	case snap.Temporary(t):
 		return !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
 	case !snap.Cluster.Has(format.SharedTables): // no table can be declared shared yet
-		return p.Replicated || p.OverridesDefault || !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
+		return p.Replicated || p.OverridesDefault || t.Grouped() || !plan.ReferencesTenants(t, groups, hasTenants, snap.TableByOID)
 	}
 	return false
 }

@@ -23,6 +23,8 @@ const (
 type TenantScope struct {
 	Confined bool   // TenantSetting is set, even if it is empty
 	Groups   string // the value of TenantGroupsSetting
+	// WantsAllRows is true if the key is empty and row_security is off, as in a dump by a role whose default is an empty key.
+	WantsAllRows bool
 }
 
 // Tenant describes the placement group to which a statement is confined. Row security conditions enforce that, except for the
@@ -82,7 +84,7 @@ func ReferencesTenants(t *catalog.Table, groups string, isTenants func(*catalog.
 		case t == nil:
 		case isTenants(t):
 			return true
-		case t.SharedByTenants(table), t.HasChosenGroups():
+		case t.SharedByTenants(table):
 		case slices.ContainsFunc(t.Columns, isTenantColumn):
 			return true
 		default:

@@ -87,7 +87,7 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	n.Plan.Rules = ss.rules()
 	x.Rules = n.Plan.Rules
 	if _, set := ss.Values.Explicit(plan.TenantSetting); set {
-		n.Plan.Tenant = plan.TenantScope{Confined: true, Groups: get(plan.TenantGroupsSetting)}
+		n.Plan.Tenant = plan.TenantScope{Confined: true, Groups: get(plan.TenantGroupsSetting), WantsAllRows: n.NoRowSecurity && get(plan.TenantSetting) == ""}
 	}
 	x.Format, x.FormatText = f, n.Plan.Format
 	x.WorkMem = number("work_mem") << 10

@@ -120,6 +120,7 @@ func testMissingTenantKey(s session, setting string) {
 	withOption := s.connect(func(cfg *pgx.ConnConfig) { cfg.RuntimeParams["options"] = "-c ssmr.tenant=" })
 	for _, pooled := range []session{s.as("web"), withOption} {
 		pooled.want(count, "0")
+		pooled.want("SET LOCAL row_security = off; "+count, "42501") // as pg_dump does
 		pooled.want("PREPARE comments AS "+count+"; SET LOCAL ssmr.tenant = '7'; EXECUTE comments", "3")
 		pooled.want("EXECUTE comments", "0")
 		pooled.exec("DISCARD ALL")
@@ -242,7 +243,11 @@ func TestConfinementFailsIfRowsHaveNoTenant(t *testing.T) {
 
 		s.exec("CREATE TABLE room (name varchar(1) PRIMARY KEY) WITH ('placement.group' = 'name'); INSERT INTO room VALUES ('a'), ('b')")
 		confined.want("SELECT count(*) FROM label", "55000")
-		confined.want("SET ssmr.tenant_group = 'tenant'; SELECT count(*) FROM label, room", "2")
+		confined.exec("SET ssmr.tenant_group = 'tenant'")
+		confined.want("SELECT count(*) FROM room", "55000")
+		s.exec("ALTER TABLE room SET (tenant = 'shared')")
+		confined.want("SELECT count(*) FROM label, room", "2")
+		s.exec("ALTER TABLE room RESET (tenant)")
 		s.exec("ALTER TABLE task DROP CONSTRAINT task_tenant_id_fkey, SET ('placement.follow' = 'task_tenant_id_fkey')") // it awaits the key
 		confined.want("SELECT count(*) FROM comment", "55000")
 		confined.want("SET ssmr.tenant_group = 'room'; SET ssmr.tenant = 'a'; TABLE room", "a")

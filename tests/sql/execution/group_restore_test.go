@@ -544,6 +544,7 @@ func testGroupWithUnplacedTables(t *testing.T) {
 		"(project int REFERENCES project) WITH (placement = 'hash')",
 		"(project int REFERENCES project) WITH (placement = 'auto')",
 		"(firm_id int)",
+		"(firm bigint NOT NULL REFERENCES firm) WITH ('placement.group' = 'firm')",
 		"(firm_id int PRIMARY KEY) WITH (placement = 'replicated')",
 		"(project int REFERENCES project) PARTITION BY LIST (project); CREATE TABLE doc_1 PARTITION OF doc DEFAULT",
 	} {
