@@ -52,7 +52,7 @@ func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalo
 
 // AllocateSequence reserves up to count values of a sequence exclusively for the caller. Those that the caller does not
 // use become gaps. The values follow all those that any node had returned a second before the call, or at any time before
-// the call if the sequence is ordered. With local_to_group, they follow only those of this node.
+// the call if the sequence is ordered. With local_to_group and CACHE, they follow only those of this node.
 // The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
 	return c.allocate(ctx, id, int64(count), false)
@@ -102,7 +102,8 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 	if !standing {
 		c.endStanding(b)
 	}
-	if b.N >= n { // a read is enough if no other node has used the sequence since
+	needsCandidates := !standing && b.state.Called && !d.Sequence.AllowsDisorder() && c.maySkip(b)
+	if b.N >= n && (!needsCandidates || !b.shared) { // a read is enough if no other node has used the sequence since
 		asked := c.cfg.Now()
 		answer, err := c.fetchSequenceBlock(ctx, d, 0, 0)
 		if err != nil || answer.Stale {
@@ -126,7 +127,10 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 		prefetch = b.prefetch(asked)
 	}
 	holder, lease := c.sequences.holder, sequenceLease
-	if prefetch == 0 {
+	if needsCandidates {
+		prefetch = max(prefetch, min(demand*candidatesPerPartition*int64(len(c.Catalog().Partitions)), maxPrefetch))
+	}
+	if prefetch == 0 || needsCandidates { // see expiry
 		holder, lease = 0, 0
 	}
 	answer, err := c.fetchSequenceBlock(ctx, d, min(max(demand, n)+prefetch, state.MaxSequenceBlock), holder)

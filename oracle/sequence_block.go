@@ -24,6 +24,9 @@ const (
 	blockIdleTime = sequenceLease / 2
 	// maxPrefetch limits the number of values that a node reserves beyond those that callers are waiting for.
 	maxPrefetch = 4096
+	// candidatesPerPartition, multiplied by the number of partitions, is the number of values that a node requests for a row with
+	// local_to_group. One row in seven then needs a second request.
+	candidatesPerPartition = 2
 	// maxSequences limits the number of sequences for which a node caches blocks.
 	maxSequences = 4096
 )
@@ -130,6 +133,7 @@ type sequenceBlock struct {
 	// them, because a reset of the sequence would then not wait.
 	lease    time.Duration
 	usage    blockUsage
+	shared   bool          // another node has used the sequence between the last two answers
 	standing standingState // zero unless this is a standing block
 }
 
@@ -154,6 +158,10 @@ func (b *sequenceBlock) expiry(s *catalog.Sequence) time.Time {
 	if s.LocalToGroup && b.isStanding() {
 		return b.standing.confirmed.Add(sequenceLease)
 	}
+	// A reset need not wait for the candidates of a key. Without CACHE, they serve only statements that have just asked the oracle.
+	if s.LocalToGroup && !s.AllowsDisorder() {
+		return b.asked.Add(sequenceLease)
+	}
 	return b.asked.Add(b.lease)
 }
 
@@ -163,6 +171,7 @@ func (b *sequenceBlock) add(answer state.SequenceAllocation) {
 	if !b.Extend(more) || !b.isLatest(answer.SequenceState) {
 		b.SequenceBlock = more
 	}
+	b.shared = b.state.Called && answer.First != b.state.Last+more.Step
 	b.state = answer.SequenceState
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
-// A standing block serves a sequence with local_to_group, of which a row uses about one value per partition. The node
+// A standing block serves a sequence with local_to_group and CACHE, of which a row uses about one value per partition. The node
 // keeps it although other nodes reserve later values, and renews its lease and refills it in the background. See
 // "Sequences" in DESIGN.md.
 const (
@@ -44,8 +44,14 @@ func (s standingState) nextSize(now time.Time, partitions int) int64 {
 	return min(max(s.size*int64(standingDuration)/int64(lasted), minStandingRows*int64(max(partitions, 1))), maxStandingValues)
 }
 
-// mayStand reports whether the sequence of a locked block has local_to_group, and can afford to lose values.
+// mayStand reports whether a locked block may be a standing one.
 func (c *Cache) mayStand(b *sequenceBlock) bool {
+	d := c.Catalog().Definitions.Get(b.id)
+	return d != nil && d.Sequence.AllowsDisorder() && c.maySkip(b)
+}
+
+// maySkip reports whether the sequence of a locked block has local_to_group, and can afford to lose values.
+func (c *Cache) maySkip(b *sequenceBlock) bool {
 	snap := c.Catalog()
 	d := snap.Definitions.Get(b.id)
 	if d == nil || !d.Sequence.LocalToGroup || !b.definition.SameValues(d.Sequence) {

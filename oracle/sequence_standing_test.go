@@ -16,6 +16,7 @@ func startStandingBlocks(t *testing.T) *sequenceNodes {
 	s := startSequenceNodes(t, false)
 	sequence := catalog.NewSequence(datum.Int8)
 	sequence.LocalToGroup = true
+	sequence.Cache = 100
 	s.id = s.define(catalog.Definition{Class: catalog.SequenceClass, Schema: catalog.PublicSchema, Name: "local", Sequence: sequence})
 	s.draw(s.a, 2)
 	s.draw(s.b, 2)

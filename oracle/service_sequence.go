@@ -40,7 +40,7 @@ func (s *Service) drawSequenceValues(ctx context.Context, c state.AllocateSequen
 		s.returnReserve(ctx, reserve)
 		reserve.definition = *d.Sequence
 	}
-	if reserve.N == 0 && (c.Count == 0 || c.Holder != 0 || d.Sequence.LocalToGroup) {
+	if reserve.N == 0 && (c.Count == 0 || c.Holder != 0) {
 		reserve.unlock() // such calls need not wait for each other
 		return s.drawFromLog(ctx, c)
 	}

@@ -50,7 +50,7 @@ func (s *Sequence) Parameter() string {
 
 // AllowsDisorder reports whether the user has accepted that a later statement gets an earlier value. In PostgreSQL, CACHE has
 // that effect too.
-func (s *Sequence) AllowsDisorder() bool { return s.LocalToGroup || s.Cache > 1 }
+func (s *Sequence) AllowsDisorder() bool { return s.Cache > 1 }
 
 // NewSequence returns a sequence that counts from 1 to the maximum of type t.
 func NewSequence(t datum.Type) *Sequence {

@@ -38,12 +38,14 @@ func changesTo(s *schema, l layout) (changes []Change, altered []*table) {
 
 func alterSequence(s *schema, t *table) Change {
 	reason := fmt.Sprintf("Inserts into table %q stay in one partition. Each row then uses about %d values of the sequence.", t.Name, len(s.catalog.Partitions))
-	const order = " IDs then ascend only among the inserts of one node."
 	if min(t.sequence.Sequence.Max, catalog.MaxOf(t.Columns[t.DeclaredKey()[0]].Type)) <= math.MaxInt32 {
 		reason += " The other values are kept for other partitions, but almost half of the key's range can be lost, so consider the type bigint."
 	}
+	if t.sequence.Sequence.AllowsDisorder() {
+		reason += " Because the sequence has CACHE, IDs then ascend only among the inserts of one node."
+	}
 	statement := fmt.Sprintf("ALTER SEQUENCE %s SET (local_to_group = true);", t.qualify(t.sequence.Name))
-	return Change{Statement: statement, Reason: reason + order, Kind: LocalToGroup, Table: t.Table}
+	return Change{Statement: statement, Reason: reason, Kind: LocalToGroup, Table: t.Table}
 }
 
 func alterTable(s *schema, t *table, c *choice) Change {

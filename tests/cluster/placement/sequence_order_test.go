@@ -123,3 +123,22 @@ func testSequenceRoundTrips(t *testing.T) {
 		}
 	}
 }
+
+// TestAdviceKeepsOrderOfIDs inserts through random nodes after the advice has made the keys local.
+func TestAdviceKeepsOrderOfIDs(t *testing.T) { testcluster.Run(t, testAdviceKeepsOrderOfIDs) }
+
+func testAdviceKeepsOrderOfIDs(t *testing.T) {
+	_, sessions := startSessions(t, 6)
+	s := sessions[0]
+	s.exec(`CREATE TABLE tenant (id int PRIMARY KEY); INSERT INTO tenant SELECT generate_series(1, 20);
+		CREATE TABLE task (id bigserial PRIMARY KEY, tenant_id int NOT NULL REFERENCES tenant, step int)`)
+	s.exec("APPLY PLACEMENT ADVICE FOR tenant")
+	s.want("SELECT reloptions::text FROM pg_class WHERE relname = 'task_id_seq'", "{local_to_group=true}")
+	random := rand.New(rand.NewPCG(1, 2))
+	for step := range 300 {
+		sessions[random.IntN(6)].exec("INSERT INTO task (tenant_id, step) SELECT %d, %d FROM generate_series(1, %d)", 1+random.IntN(20), step, 1+step%3)
+		sessions[random.IntN(6)].exec("INSERT INTO task (tenant_id, step) VALUES (%d, %d)", 1+random.IntN(20), step)
+	}
+	s.want("SELECT count(*) FROM (SELECT step < lag(step) OVER (ORDER BY id) AS older FROM task) w WHERE older", "0")
+	s.want("SELECT max(id) < 4 * count(*) * (SELECT count(*) FROM ssmr.partitions) FROM task", "true")
+}
