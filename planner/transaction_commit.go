@@ -58,10 +58,10 @@ func (s *Session) commitWrites(ctx context.Context) error {
 		return err
 	}
 	s.tx.Txn.Locks.SetTimeout(s.settings.Derived.Execution.LockTimeout)
-	if err := s.backend.deps.Executor.Commit(ctx, s.tx.Txn, s.settings.Derived.Execution); err != nil {
+	commit := func() error { return s.backend.deps.Executor.Commit(ctx, s.tx.Txn, s.settings.Derived.Execution) }
+	if err := s.channels.Commit(&s.tx.Txn.Events, commit); err != nil {
 		return err
 	}
-	s.channels.Apply(s.tx.Txn.Events.Take())
 	s.tx.Txn = nil
 	return nil
 }

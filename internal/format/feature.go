@@ -176,6 +176,9 @@ var StableCopyMarkers = Feature{14}
 // OrderedSchemaJobs makes the oracle delay a change that concerns the same objects or placement group name as an unpublished job.
 var OrderedSchemaJobs = Feature{14}
 
+// WatchedSenders makes a node tell the others for which databases it may commit notifications.
+var WatchedSenders = Feature{14}
+
 // SharedTables adds catalog.Table.Shared.
 var SharedTables = Feature{14}
 

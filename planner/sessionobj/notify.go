@@ -25,7 +25,9 @@ type Channels struct {
 	Tx      *txnblock.Block
 	Catalog *sessionenv.Catalog
 
-	listener *notify.Listener // nil until the first LISTEN
+	listener   *notify.Listener // nil until the first LISTEN
+	committing bool
+	endCommit  func(unknown bool) // see announceCommit
 }
 
 // Execute executes LISTEN, UNLISTEN or NOTIFY. The statement is recorded as a step, so that a replay of
@@ -43,6 +45,9 @@ func (c *Channels) Execute(ctx context.Context, st *ast.Channel) (string, error)
 	}
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
+	}
+	if event.Kind == notify.Notifies {
+		c.announceCommit() // a deferred trigger runs during Commit
 	}
 	return st.Verb, c.Tx.PerformAndRecord(func(t *txn.Transaction) error { return t.Events.Add(ctx, event) })
 }
@@ -70,6 +75,7 @@ func (c *Channels) Notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
+	c.announceCommit() // a deferred trigger runs during Commit
 	c.Frame.Effects.Notify(c.Tx.Ensure().Events.Len(), len(c.Tx.Replay.Steps))
 	add := func(t *txn.Transaction) error { return t.Events.Add(c.Frame.Ctx, event) }
 	if c.Frame.InStep {
@@ -78,8 +84,35 @@ func (c *Channels) Notify(channel, payload string) error {
 	return c.Tx.PerformAndRecord(add)
 }
 
-// Apply applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
-func (c *Channels) Apply(events []notify.Event) {
+// Commit calls commit, and then applies the events of that transaction if it has succeeded.
+func (c *Channels) Commit(events *notify.EventBuffer, commit func() error) (err error) {
+	c.committing = true
+	defer func() {
+		if c.endCommit != nil {
+			c.endCommit(pgerror.HasCode(err, pgerror.StatementCompletionUnknown))
+		}
+		c.committing = false
+		c.endCommit = nil
+	}()
+	if events.HasNotifications() {
+		c.announceCommit()
+	}
+	if err := commit(); err != nil {
+		return err
+	}
+	c.apply(events.Take())
+	return nil
+}
+
+// announceCommit calls notify.Broker.BeginCommit once during Commit.
+func (c *Channels) announceCommit() {
+	if c.committing && c.endCommit == nil {
+		c.endCommit = c.Broker.BeginCommit(c.Catalog.Database)
+	}
+}
+
+// apply applies the LISTEN, UNLISTEN and NOTIFY events of a committed transaction.
+func (c *Channels) apply(events []notify.Event) {
 	var list []notify.Notification
 	for _, e := range events {
 		if e.Kind == notify.Notifies {

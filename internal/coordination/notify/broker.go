@@ -66,13 +66,17 @@ type Broker struct {
 	sendMu      sync.Mutex // makes all nodes see sends in the same order; acquired before mu
 
 	// sendMu guards these fields.
-	peers []*peer // the other nodes; replaced, never modified
-	sent  uint64  // number of notifications that this node has sent
+	peers         []*peer                  // the other nodes; replaced, never modified
+	sent          uint64                   // number of notifications that this node has sent
+	active        map[object.OID]*activity // by database; see watch.go
+	announcements uint64                   // number of times that active was sent
+	beating       bool                     // sendHeartbeats is running
 
 	mu           sync.Mutex // guards the fields below and the state of all Listeners
 	channels     map[topic][]*Listener
 	listeners    map[*Listener]struct{}
 	lastReceived map[object.NodeID]streamPosition
+	watched      map[object.NodeID]*watchedSender
 	delivered    uint64
 }
 
@@ -87,6 +91,7 @@ func New(cfg Config) (*Broker, error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Broker{
 		cfg: cfg, queueLimit: maxQueued, channels: make(map[topic][]*Listener), listeners: make(map[*Listener]struct{}), lastReceived: make(map[object.NodeID]streamPosition),
+		active: make(map[object.OID]*activity), watched: make(map[object.NodeID]*watchedSender),
 	}
 	c.ctx, c.stop = context.WithCancel(context.Background())
 	c.SetNodes(cfg.Nodes)
@@ -121,9 +126,11 @@ func (c *Broker) SetNodes(nodes []object.NodeID) {
 
 // Close stops the background goroutines. All Listeners must be closed first.
 func (c *Broker) Close() {
+	c.resign()
 	c.sendMu.Lock() // SetNodes starts no goroutine after this
 	c.stop()
 	c.sendMu.Unlock()
+	c.stopWatching()
 	c.running.Wait()
 }
 
@@ -162,7 +169,7 @@ func (c *Broker) Send(list []Notification) {
 	}
 	c.sendMu.Unlock()
 	for _, p := range peers {
-		p.wait(ctx, last)
+		p.waitUntil(ctx, func() bool { return p.first() > last })
 	}
 }
 
@@ -217,21 +224,22 @@ func (c *Broker) handleDeliver(_ context.Context, from object.NodeID, req []byte
 	next := streamPosition{d.Incarnation, d.First + uint64(len(d.List)) - 1}
 	if known && last.Incarnation == d.Incarnation {
 		if d.First > last.Number+1 {
-			c.terminateListeners(d.Overflowed...)
+			c.terminateListeners(errMissed, d.Overflowed...)
 		}
 		d.List = d.List[min(uint64(len(d.List)), max(last.Number+1, d.First)-d.First):]
 		next.Number = max(next.Number, last.Number)
 	} else if d.Late && !slices.Contains(c.cfg.Informed, from) {
-		c.terminateListeners()
+		c.terminateListeners(errMissed)
 	}
 	c.lastReceived[from] = next
+	c.watch(from, &d)
 	c.deliver(d.List)
 	return nil, nil
 }
 
 var (
 	errMissed = pgerror.New(pgerror.AdminShutdown, "terminating connection because notifications were lost").
-			WithDetail("This node was unreachable from another node for too long.")
+			WithDetail("This node was unreachable from another node for too long, or the outcome of a commit is unknown.")
 	errChannels = pgerror.New(pgerror.AdminShutdown, "terminating connection because there is not enough memory for its LISTEN channels")
 	errBehind   = pgerror.New(pgerror.AdminShutdown, "terminating connection because of too many pending notifications").
 			WithHint("Notifications are only delivered while the session is outside a transaction.")
@@ -239,10 +247,10 @@ var (
 
 // terminateListeners terminates every session that listens on a channel in the given databases, or in any if none is
 // given. The caller must hold mu.
-func (c *Broker) terminateListeners(databases ...object.OID) {
+func (c *Broker) terminateListeners(reason *pgerror.Error, databases ...object.OID) {
 	for l := range c.listeners {
 		if len(l.listening) > 0 && (len(databases) == 0 || slices.Contains(databases, l.database)) {
-			l.end(errMissed)
+			l.end(reason)
 		}
 	}
 }

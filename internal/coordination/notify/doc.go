@@ -6,9 +6,12 @@
 //
 //	listener := broker.Open(pid, database, account, wake)
 //	listener.Listen("orders")
-//	broker.Send(list)
+//	end := broker.BeginCommit(database)
+//	broker.Send(list) // after the commit
+//	end(false)
 //	listener.Take(sendToClient)
 //
 // A listening session either receives each notification exactly once or is terminated. It is terminated if too many
-// notifications are queued for it, or if its node was unreachable for so long that the sender dropped some of its database.
+// notifications are queued for it, if its node was unreachable for so long that the sender dropped some of its database, if a
+// node fails that was sending notifications to its database, or if the outcome of such a commit is unknown.
 package notify

@@ -2,6 +2,7 @@ package notify
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -81,6 +82,11 @@ func (e *EventBuffer) Len() int { return len(e.list) }
 // Truncate discards all but the first n events. The caller must not have created a savepoint since the buffer had n
 // events.
 func (e *EventBuffer) Truncate(n int) { e.list = e.list[:min(n, len(e.list))] }
+
+// HasNotifications reports whether any event is of the kind Notifies.
+func (e *EventBuffer) HasNotifications() bool {
+	return slices.ContainsFunc(e.list, func(event Event) bool { return event.Kind == Notifies })
+}
 
 // Messages returns the events of the kind Emits.
 func (e *EventBuffer) Messages() (list []Event) {

@@ -28,6 +28,8 @@ type delivery struct {
 	Late bool `json:"late,omitempty"`
 	// Overflowed lists the databases whose notifications may be missing before First. If it is empty, a gap concerns all.
 	Overflowed []object.OID `json:"overflowed,omitempty"`
+	// Active lists the databases for which the sender may commit notifications. It needs format.WatchedSenders.
+	Active []object.OID `json:"active,omitempty"`
 }
 
 const (
@@ -53,6 +55,10 @@ type peer struct {
 	running      bool
 	late         bool // the node has not acknowledged a delivery with Late yet
 	removed      bool // the node is no longer a member
+
+	active []object.OID // see delivery.Active
+	// announced is the number of the announcement that has set active, and confirmed that of the last one that the node has received.
+	announced, confirmed uint64
 }
 
 func size(n *Notification) int { return eventBytes + len(n.Channel) + len(n.Payload) }
@@ -70,10 +76,38 @@ func (p *peer) add(c *Broker, list []Notification) {
 	for p.bytes > c.queueLimit {
 		p.dropLargestDatabase()
 	}
+	p.start(c)
+}
+
+// announce makes the node learn the active databases, even if no notification is queued.
+func (p *peer) announce(c *Broker, active []object.OID, number uint64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.active = active
+	p.announced = number
+	p.start(c)
+}
+
+// skip treats the next number as a dropped notification of a database.
+func (p *peer) skip(c *Broker, database object.OID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.last++
+	p.dropped[database] = p.last
+	p.start(c)
+}
+
+// start makes sure that run is running. The caller must hold mu.
+func (p *peer) start(c *Broker) {
 	if !p.running && c.ctx.Err() == nil {
 		p.running = true
 		c.running.Go(func() { p.run(c) })
 	}
+}
+
+// isInformed reports whether the node has received all that it must know. The caller must hold mu.
+func (p *peer) isInformed() bool {
+	return len(p.queue) == 0 && len(p.dropped) == 0 && !p.late && p.confirmed == p.announced
 }
 
 // dropLargestDatabase removes the notifications of the database that has the most bytes in the queue. The caller must hold mu.
@@ -100,7 +134,7 @@ func (p *peer) first() uint64 {
 
 // nextDelivery returns the first consecutive notifications of the queue. The caller must hold mu.
 func (p *peer) nextDelivery(c *Broker) delivery {
-	d, bytes := delivery{Incarnation: c.cfg.Incarnation, First: p.first(), Late: p.late}, 0
+	d, bytes := delivery{Incarnation: c.cfg.Incarnation, First: p.first(), Late: p.late, Active: p.active}, 0
 	for i, n := range p.queue {
 		if n.number != d.First+uint64(i) || bytes >= maxDeliveryBytes {
 			break
@@ -132,16 +166,16 @@ func (p *peer) remove() {
 	p.acknowledged.Wake()
 }
 
-// run sends the queued notifications until the queue is empty.
+// run sends deliveries until the node is informed.
 func (p *peer) run(c *Broker) {
 	for {
 		p.mu.Lock()
-		if len(p.queue) == 0 && !p.late || p.removed || c.ctx.Err() != nil {
+		if p.isInformed() || p.removed || c.ctx.Err() != nil {
 			p.running = false
 			p.mu.Unlock()
 			return
 		}
-		d := p.nextDelivery(c)
+		d, announced := p.nextDelivery(c), p.announced
 		p.mu.Unlock()
 
 		err := p.deliver(c, &d)
@@ -149,6 +183,7 @@ func (p *peer) run(c *Broker) {
 		p.unreachable, p.late = err != nil, p.late && err != nil
 		if err == nil {
 			p.acknowledge(&d)
+			p.confirmed = announced
 		}
 		p.acknowledged.Wake()
 		p.mu.Unlock()
@@ -169,11 +204,11 @@ func (p *peer) deliver(c *Broker, d *delivery) error {
 	return err
 }
 
-// wait blocks until the node has received all notifications up to number, the node is unreachable, or ctx is done.
-func (p *peer) wait(ctx context.Context, number uint64) {
+// waitUntil blocks until received is true, the node is unreachable, or ctx is done. It calls received while it holds mu.
+func (p *peer) waitUntil(ctx context.Context, received func() bool) {
 	for {
 		p.mu.Lock()
-		done := p.unreachable || p.removed || p.first() > number
+		done := p.unreachable || p.removed || received()
 		next := p.acknowledged.Wait()
 		p.mu.Unlock()
 		if done {
