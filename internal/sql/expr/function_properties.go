@@ -23,7 +23,7 @@ func IsInternal(name string) bool {
 	case "json_elements", "json_elements_text", "json_keys", "json_names", "json_values", "json_texts",
 		"json_objects", "jsonb_objects", "json_record", "json_field", "json_array_of_texts", "json_array_of_values",
 		"jsonb_elements", "jsonb_elements_text", "jsonb_keys", "jsonb_names", "jsonb_values", "jsonb_texts", "regexp_all", "array_assigned", "slice_assigned", "jsonb_assigned", hstore.AssignFunction,
-		"row_key", "row_key_part", "row_key_parts", "row_value", "row_values", "row_version", "cursor_key", "in_bloom",
+		"row_key", "row_key_part", "row_key_parts", "row_value", "row_values", "row_version", "cursor_key", "in_bloom", "current_fields",
 		"collation_key", "collation_keys", "collation_value", "collation_values", "collation_clause", "collation_index_key", "collation_locale":
 		return true
 	}
