@@ -592,7 +592,7 @@ func testNextValues(t *testing.T) {
 	if err := f.w.ChangeDefinitions(context.Background(), catalog.DefinitionChange{Set: []catalog.Definition{name}}); err != nil {
 		t.Fatal(err)
 	}
-	sequence := f.w.Catalog().DefinitionOIDs.Get(name.FullName())
+	sequence := f.w.Catalog().Definitions.Get(f.w.Catalog().DefinitionOIDs.Get(name.FullName()))
 	values := make(chan int64, 1000)
 	for range 10 {
 		go func() {

@@ -144,7 +144,9 @@ func testRenamedLabelsInCluster(t *testing.T) {
 }
 
 // TestExtendedCompositesInCluster adds an attribute while other sessions use the type, and restores values that lack it.
-func TestExtendedCompositesInCluster(t *testing.T) { testcluster.Run(t, testExtendedCompositesInCluster) }
+func TestExtendedCompositesInCluster(t *testing.T) {
+	testcluster.Run(t, testExtendedCompositesInCluster)
+}
 
 func testExtendedCompositesInCluster(t *testing.T) {
 	nodes := startNodes(t, 3, harness.Hash, "--partitions", "2")
