@@ -21,6 +21,8 @@ const roundTripSchema = `
 CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, posts int);
 CREATE TABLE post (id bigserial PRIMARY KEY, user_id int REFERENCES users ON DELETE CASCADE, body text);
 CREATE INDEX ON post (user_id);
+ALTER SEQUENCE post_id_seq CACHE 100;
+CREATE TABLE reply (id bigserial PRIMARY KEY, user_id int);
 INSERT INTO users SELECT g, 'u' || g, 0 FROM generate_series(1, 2000) g;
 INSERT INTO post (user_id) SELECT generate_series(1, 2000)`
 
@@ -87,6 +89,10 @@ func testOneRoundTripPerStatement(t *testing.T) {
 				if got := roundTrips(conn, begin, sql, want); got > want {
 					t.Errorf("%s; %s took %d round trips from %s; want at most %d", begin, sql, got, role, want)
 				}
+			}
+			// Without CACHE, the id comes from the oracle's leader.
+			if got := roundTrips(conn, begin, "INSERT INTO reply (user_id) VALUES (#) RETURNING id", 2*want); got > 2*want {
+				t.Errorf("%s; an insert with an ordered id took %d round trips from %s; want at most %d", begin, got, role, 2*want)
 			}
 		}
 		if !slices.Contains(replicas, node.Name) {
