@@ -1,6 +1,9 @@
 package catalog
 
-import "github.com/ssmr/ssmr/internal/object"
+import (
+	"github.com/ssmr/ssmr/internal/lib/inflect"
+	"github.com/ssmr/ssmr/internal/object"
+)
 
 // The table option by which a user declares that all tenants share the table's rows.
 const (
@@ -14,4 +17,17 @@ func (t *Table) SharedByTenants(table func(object.OID) *Table) bool {
 		t = table(t.Subtable.Parent)
 	}
 	return t != nil && t.Shared
+}
+
+// GroupsName returns the name of the placement groups of t, as ssmr.groups shows it. It returns "" if there are none.
+func (t *Table) GroupsName() string {
+	if t.InSchemaGroup() {
+		return SchemaColumn
+	}
+	return t.Placement.Group.Name
+}
+
+// NamesTenant reports whether c has a name such as tenant_id. groups is the GroupsName of the tenants' tables.
+func (c *Column) NamesTenant(groups string) bool {
+	return groups != SchemaColumn && !c.Dropped && inflect.NamesKeyOf(c.Name, groups)
 }

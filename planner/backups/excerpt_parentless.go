@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -53,7 +52,7 @@ func tenantColumns(t *catalog.Table) (columns []int) {
 	g, key := &t.Placement.Group, t.Columns[t.PrimaryKey[0]].Type
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if g.Columns == 1 && !c.Hidden && !c.Dropped && c.Type.Kind() == key.Kind() && inflect.NamesKeyOf(c.Name, g.Name) {
+		if g.Columns == 1 && !c.Hidden && c.Type.Kind() == key.Kind() && c.NamesTenant(g.Name) {
 			columns = append(columns, i)
 		}
 	}

@@ -2,20 +2,22 @@ package backups
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plan"
 )
 
 // checkUnplacedTables fails if a table outside the placement groups may have rows of the group's tenant, which a copy would lack.
 func (g *group) checkUnplacedTables() error {
-	groups := g.tables[0].Placement.Group.Name
-	if g.tables[0].InSchemaGroup() {
-		groups = catalog.SchemaColumn
+	byOID := make(map[object.OID]*catalog.Table, len(g.img.Tables))
+	for _, t := range g.img.Tables {
+		byOID[t.OID] = t
 	}
+	table := func(id object.OID) *catalog.Table { return byOID[id] }
 	var unplaced []string
 	for _, t := range g.img.Tables {
 		holdsOtherRows := t.View == nil && t.Division == nil && !g.has(t) && !t.InSchemaGroup()
-		if holdsOtherRows && plan.ReferencesTenants(t, groups, g.has, g.img.table) {
+		if holdsOtherRows && plan.ReferencesTenants(t, g.tables[0].GroupsName(), g.has, table) {
 			unplaced = append(unplaced, g.img.tableName(t))
 		}
 	}

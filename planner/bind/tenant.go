@@ -29,7 +29,7 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 	if err != nil || t.Division != nil || t.SharedByTenants(b.config.Catalog.TableByOID) {
 		return nil, err
 	}
-	if groupsName(t) != groups {
+	if t.GroupsName() != groups {
 		return nil, b.checkShared(t, groups)
 	}
 	key, err := tenantKeyText()
@@ -98,7 +98,7 @@ func (b *rowSecurityBinder) otherTenantColumns(t *catalog.Table, followed *catal
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		parent := b.config.Catalog.TableByOID(k.Parent)
-		if k.OID == followed.OID || parent == nil || groupsName(parent) != groupsName(t) {
+		if k.OID == followed.OID || parent == nil || parent.GroupsName() != t.GroupsName() {
 			continue
 		}
 		if at := slices.Index(k.ParentColumns, parent.PrimaryKey[0]); at >= 0 {
@@ -132,7 +132,7 @@ func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, f *
 	}
 	for _, id := range slices.Sorted(snap.Groups.Keys()) {
 		switch g := snap.Groups.Get(id); {
-		case groupsName(g) != groups || !isPermanentIn(snap, g):
+		case g.GroupsName() != groups || !isPermanentIn(snap, g):
 		case g.InSchemaGroup():
 			if snap.SchemaGroupKey(g) == key {
 				return object.NewID(id, nil)
@@ -209,14 +209,6 @@ func (b *Binder) RejectForTenant(t *catalog.Table, operation string) error {
 		WithDetail("The statement would affect other tenants.").WithHint("Use RESET %s first.", plan.TenantSetting)
 }
 
-// groupsName returns the name of the placement groups of t, as ssmr.groups shows it. It returns "" if there are none.
-func groupsName(t *catalog.Table) string {
-	if t.InSchemaGroup() {
-		return catalog.SchemaColumn
-	}
-	return t.Placement.Group.Name
-}
-
 // tenantGroups returns the name of the placement groups that are the tenants.
 func (b *rowSecurityBinder) tenantGroups() (string, error) {
 	snap, wanted := b.config.Catalog, b.config.Tenant.Groups
@@ -225,7 +217,7 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 	}
 	names := make(map[string]bool)
 	for g := range snap.Groups.Values() {
-		if name := groupsName(g); !names[name] && (wanted == "" || name == wanted) && isPermanentIn(snap, g) {
+		if name := g.GroupsName(); !names[name] && (wanted == "" || name == wanted) && isPermanentIn(snap, g) {
 			names[name] = true
 		}
 	}
@@ -244,7 +236,7 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 	return list[0], nil
 }
 
-// checkShared fails unless all tenants share t, which is outside their placement groups. A table that nobody has declared shared
+// checkShared fails unless all tenants share t, which is outside their placement groups. A table that is not declared shared
 // may have the rows of single tenants, as after a migration has added it or dropped its followed key.
 func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	if t.Placement.AwaitedKey == "" && b.isShared(t, groups) {
@@ -262,14 +254,15 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	if groups == catalog.SchemaColumn {
 		place = "If its schema is a tenant, use ALTER SCHEMA ... SET (placement = 'hash')."
 	}
-	return failure.WithHint("%s If all tenants may see the rows, use ALTER TABLE %s SET (tenant = 'shared').", place, expr.QuoteIdent(t.Name))
+	name := expr.QuoteIdent(b.config.Catalog.SchemaName(t.Schema)) + "." + expr.QuoteIdent(t.Name)
+	return failure.WithHint("%s If all tenants may see the rows, use ALTER TABLE %s SET (tenant = 'shared').", place, name)
 }
 
 // isShared reports whether the rows of a table or a view belong to no tenant.
 func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 	snap := b.config.Catalog
 	hasTenants := func(t *catalog.Table) bool {
-		return groupsName(t) == groups || t.Placement.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups)
+		return t.GroupsName() == groups || t.Placement.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups)
 	}
 	p := &t.Placement
 	switch {
@@ -310,7 +303,7 @@ func (b *rowSecurityBinder) readsOnlySharedTables(v *catalog.View, groups string
 // parts of a divided table, and for the tables that inherit from one.
 func (b *rowSecurityBinder) relativesHaveTenants(t *catalog.Table, groups string) bool {
 	snap := b.config.Catalog
-	isPlaced := func(t *catalog.Table) bool { return groupsName(t) == groups }
+	isPlaced := func(t *catalog.Table) bool { return t.GroupsName() == groups }
 	if t.Division == nil && !t.HasBound() {
 		parent := snap.ParentOf(t)
 		return parent != nil && (isPlaced(parent) || b.relativesHaveTenants(parent, groups))

@@ -85,4 +85,4 @@ func (c *settingCalls) guardedTable(tables []*catalog.Table) *catalog.Table {
 	return nil
 }
 
-func isTenantTable(t *catalog.Table) bool { return t != nil && groupsName(t) != "" }
+func isTenantTable(t *catalog.Table) bool { return t != nil && t.GroupsName() != "" }

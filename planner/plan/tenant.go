@@ -5,7 +5,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/lib/inflect"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -75,9 +74,7 @@ func errOtherTenant(t *catalog.Table) *pgerror.Error {
 // ReferencesTenants reports whether foreign keys or a column such as tenant_id lead from t to the tables that isTenants accepts. They
 // do not lead through a table that is declared shared. groups names the tenants' placement groups, and table looks up a table.
 func ReferencesTenants(t *catalog.Table, groups string, isTenants func(*catalog.Table) bool, table func(object.OID) *catalog.Table) bool {
-	isTenantColumn := func(c catalog.Column) bool {
-		return groups != catalog.SchemaColumn && !c.Dropped && inflect.NamesKeyOf(c.Name, groups)
-	}
+	isTenantColumn := func(c catalog.Column) bool { return c.NamesTenant(groups) }
 	seen := map[object.OID]bool{t.OID: true}
 	for todo := []*catalog.Table{t}; len(todo) > 0; todo = todo[1:] {
 		switch t := todo[0]; {
