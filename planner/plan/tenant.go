@@ -47,8 +47,8 @@ func (s SubtableTenants) checks(t *catalog.Table, existing bool) []command.RowCh
 
 // TenantKey returns the value of the group column that the rows of t must have. It is NULL if the statement does not confine t. It
 // fails if the key is empty, because no row may be written then. p may be nil.
-func (p *Plan) TenantKey(t *catalog.Table, env *expr.Env) (datum.Datum, error) {
-	if p == nil || p.Tenant == nil || t.Shared || p.Tenant.Groups != t.Placement.Group.Name {
+func (p *Plan) TenantKey(snap *catalog.Snapshot, t *catalog.Table, env *expr.Env) (datum.Datum, error) {
+	if p == nil || p.Tenant == nil || p.Tenant.Groups != t.Placement.Group.Name || t.SharedByTenants(snap.TableByOID) {
 		return datum.Null, nil
 	}
 	key, err := p.Tenant.Key.Eval(env)

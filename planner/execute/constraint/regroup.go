@@ -197,7 +197,7 @@ func (g *regrouper) regroup(ctx context.Context, s strayRows) (orphans []int, er
 
 // checkTenant fails if the statement is confined to a tenant, and rows of t would move to another one.
 func (ce *Enforcer) checkTenant(t *catalog.Table, groups [][]datum.Datum) error {
-	tenant, err := ce.Plan.TenantKey(t, &ce.Env)
+	tenant, err := ce.Plan.TenantKey(ce.Catalog(), t, &ce.Env)
 	for i := 0; i < len(groups) && err == nil; i++ {
 		err = plan.CheckTenant(t, tenant, groups[i])
 	}

@@ -35,7 +35,7 @@ func (ce *Enforcer) DeferOrphans(ctx context.Context, t *catalog.Table, key scan
 		return ce.deferCheck(ctx, t, t.OID, pair)
 	}
 	// The session may have another tenant when the key is checked.
-	tenant, err := ce.Plan.TenantKey(t, &ce.Env)
+	tenant, err := ce.Plan.TenantKey(ce.Catalog(), t, &ce.Env)
 	if err == nil && !tenant.IsNull() {
 		pair.Entry, err = plan.PlacementGroupID(t, []datum.Datum{tenant})
 	}

@@ -36,7 +36,7 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 	if err != nil {
 		return err
 	}
-	tenant, err := wr.Plan.TenantKey(t, &wr.Env)
+	tenant, err := wr.Plan.TenantKey(wr.Catalog(), t, &wr.Env)
 	if err != nil {
 		return err
 	}

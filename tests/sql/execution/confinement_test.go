@@ -319,6 +319,11 @@ func TestSharedTables(t *testing.T) {
 		confined.want("INSERT INTO news SELECT 2, 8 FROM tenant; SELECT id FROM news ORDER BY id", "1,2")
 		s.exec("ALTER TABLE news RESET (tenant)")
 		confined.want("SELECT id FROM news", "")
+
+		s.exec(`CREATE TABLE mention (task_id bigint NOT NULL REFERENCES task) PARTITION BY RANGE (task_id) WITH (tenant = 'shared');
+			CREATE TABLE mention_1 PARTITION OF mention DEFAULT`)
+		s.exec("ALTER TABLE mention SET ('placement.follow' = 'mention_task_id_fkey')")
+		confined.want("INSERT INTO mention SELECT 80 FROM tenant; UPDATE mention SET task_id = 90 FROM tenant; TABLE mention", "90")
 	})
 }
 
