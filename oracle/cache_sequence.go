@@ -98,11 +98,12 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 // fillBlock gives b at least n values, or as many as the sequence has left. Unless b is a standing block, it becomes the
 // sequence's latest block.
 func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenceBlock, n int64, ordered bool) (stale bool, err error) {
-	standing := !ordered && b.usage.values > 0 && c.mayStand(b) // the position is unknown before the first use
+	standing, needsCandidates := c.skipping(b)
+	standing = standing && !ordered && b.usage.values > 0 // the position is unknown before the first use
+	needsCandidates = needsCandidates && b.state.Called
 	if !standing {
 		c.endStanding(b)
 	}
-	needsCandidates := !standing && b.state.Called && !d.Sequence.AllowsDisorder() && c.maySkip(b)
 	if b.N >= n && (!needsCandidates || !b.shared) { // a read is enough if no other node has used the sequence since
 		asked := c.cfg.Now()
 		answer, err := c.fetchSequenceBlock(ctx, d, 0, 0)
@@ -119,17 +120,18 @@ func (c *Cache) fillBlock(ctx context.Context, d *catalog.Definition, b *sequenc
 		}
 		b.SequenceBlock = catalog.SequenceBlock{}
 	}
-	demand, prefetch := b.demand.Load(), int64(0)
-	asked := c.cfg.Now()
-	if standing {
-		prefetch = b.standing.nextSize(asked, len(c.Catalog().Partitions))
-	} else if !ordered {
+	demand, asked := b.demand.Load(), c.cfg.Now()
+	prefetch, partitions := int64(0), len(c.Catalog().Partitions)
+	switch {
+	case standing:
+		prefetch = b.standing.nextSize(asked, partitions)
+	case !ordered:
 		prefetch = b.prefetch(asked)
 	}
-	holder, lease := c.sequences.holder, sequenceLease
 	if needsCandidates {
-		prefetch = max(prefetch, min(demand*candidatesPerPartition*int64(len(c.Catalog().Partitions)), maxPrefetch))
+		prefetch = max(prefetch, min(demand*candidatesPerPartition*int64(partitions), maxPrefetch))
 	}
+	holder, lease := c.sequences.holder, sequenceLease
 	if prefetch == 0 || needsCandidates { // see expiry
 		holder, lease = 0, 0
 	}

@@ -38,7 +38,7 @@ type sequenceCache struct {
 	standing chan struct{} // holds a token if a standing block was used
 }
 
-// sequenceBlocks holds a block for each sequence, and returns the values that nobody uses.
+// sequenceBlocks holds a block for each sequence, and returns their unused values.
 type sequenceBlocks struct {
 	now          func() time.Time
 	returnValues func(context.Context, *sequenceBlock) // empties a locked block

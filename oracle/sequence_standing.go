@@ -44,24 +44,22 @@ func (s standingState) nextSize(now time.Time, partitions int) int64 {
 	return min(max(s.size*int64(standingDuration)/int64(lasted), minStandingRows*int64(max(partitions, 1))), maxStandingValues)
 }
 
-// mayStand reports whether a locked block may be a standing one.
-func (c *Cache) mayStand(b *sequenceBlock) bool {
-	d := c.Catalog().Definitions.Get(b.id)
-	return d != nil && d.Sequence.AllowsDisorder() && c.maySkip(b)
-}
-
-// maySkip reports whether the sequence of a locked block has local_to_group, and can afford to lose values.
-func (c *Cache) maySkip(b *sequenceBlock) bool {
+// skipping reports how the sequence of a locked block may skip values to reach a placement group. Neither result is true unless it
+// has local_to_group and can afford to lose values. It then needs either a standing block, or extra values for each request.
+func (c *Cache) skipping(b *sequenceBlock) (mayStand, needsCandidates bool) {
 	snap := c.Catalog()
 	d := snap.Definitions.Get(b.id)
 	if d == nil || !d.Sequence.LocalToGroup || !b.definition.SameValues(d.Sequence) {
-		return false
+		return false, false
 	}
 	column, owner := &catalog.Column{Type: d.Sequence.Type}, d.Sequence.Owner
 	if t := snap.TableByOID(owner.Table); t != nil && owner.Column > 0 && owner.Column <= len(t.Columns) {
 		column = &t.Columns[owner.Column-1]
 	}
-	return d.Sequence.MaySkip(b.state.Last, column)
+	if !d.Sequence.MaySkip(b.state.Last, column) {
+		return false, false
+	}
+	return d.Sequence.AllowsDisorder(), !d.Sequence.AllowsDisorder()
 }
 
 // endStanding turns a locked block into an ordinary one.
@@ -112,7 +110,7 @@ func (c *Cache) renewBlock(ctx context.Context, b *sequenceBlock) {
 	if b.lock(ctx) != nil {
 		return
 	}
-	if !c.mayStand(b) {
+	if mayStand, _ := c.skipping(b); !mayStand {
 		c.endStanding(b)
 	}
 	before, definition, asked, count := b.standing, b.definition, c.cfg.Now(), int64(0)
