@@ -46,10 +46,14 @@ func (c *Channels) Execute(ctx context.Context, st *ast.Channel) (string, error)
 	if err := checkNotification(event); err != nil && st.Verb == "NOTIFY" {
 		return "", err
 	}
+	return st.Verb, c.Tx.PerformAndRecord(func(t *txn.Transaction) error { return c.add(ctx, t, event) })
+}
+
+func (c *Channels) add(ctx context.Context, t *txn.Transaction, event notify.Event) error {
 	if event.Kind == notify.Notifies {
 		c.announceCommit() // a deferred trigger runs during Commit
 	}
-	return st.Verb, c.Tx.PerformAndRecord(func(t *txn.Transaction) error { return t.Events.Add(ctx, event) })
+	return t.Events.Add(ctx, event)
 }
 
 func checkNotification(e notify.Event) error {
@@ -75,9 +79,8 @@ func (c *Channels) Notify(channel, payload string) error {
 	if err := checkNotification(event); err != nil {
 		return err
 	}
-	c.announceCommit() // a deferred trigger runs during Commit
 	c.Frame.Effects.Notify(c.Tx.Ensure().Events.Len(), len(c.Tx.Replay.Steps))
-	add := func(t *txn.Transaction) error { return t.Events.Add(c.Frame.Ctx, event) }
+	add := func(t *txn.Transaction) error { return c.add(c.Frame.Ctx, t, event) }
 	if c.Frame.InStep {
 		return add(c.Tx.Ensure())
 	}
