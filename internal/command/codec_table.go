@@ -4,12 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"runtime"
-	"sync"
-	"weak"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/weakmap"
 )
 
 // EncodeTable encodes a table descriptor for storage in a partition's state.
@@ -43,36 +41,18 @@ func DecodeTable(b []byte) (*catalog.Table, error) {
 
 // sharedTables has the decoded descriptors that are still in use, by the hash of their encoding. Each partition of a node may have the
 // descriptor of every table, and a node decodes each InstallTable both when it sends it and when it applies it.
-var sharedTables = struct {
-	sync.Mutex
-	byHash map[[sha256.Size]byte]weak.Pointer[catalog.Table]
-}{byHash: make(map[[sha256.Size]byte]weak.Pointer[catalog.Table])}
+var sharedTables weakmap.Map[[sha256.Size]byte, catalog.Table]
 
 // DecodeSharedTable is like DecodeTable, but returns the same descriptor to all callers that pass the same encoding.
 func DecodeSharedTable(b []byte) (*catalog.Table, error) {
 	hash := sha256.Sum256(b)
-	sharedTables.Lock()
-	t := sharedTables.byHash[hash].Value()
-	sharedTables.Unlock()
-	if t != nil {
+	if t := sharedTables.Get(hash); t != nil {
 		return t, nil
 	}
 	t, err := DecodeTable(b)
 	if err != nil {
 		return nil, err
 	}
-	sharedTables.Lock()
-	defer sharedTables.Unlock()
-	sharedTables.byHash[hash] = weak.Make(t)
-	runtime.AddCleanup(t, forgetSharedTable, hash)
+	sharedTables.Set(hash, t)
 	return t, nil
-}
-
-// forgetSharedTable runs after a descriptor was freed. The same encoding may have been decoded again since then.
-func forgetSharedTable(hash [sha256.Size]byte) {
-	sharedTables.Lock()
-	defer sharedTables.Unlock()
-	if sharedTables.byHash[hash].Value() == nil {
-		delete(sharedTables.byHash, hash)
-	}
 }

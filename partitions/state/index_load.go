@@ -106,12 +106,13 @@ func (x *applyContext) beginIndexLoad(t *schema.Table, index object.OID, stateKe
 	if left.Start, err = x.rewriteRowSummaries(&next, left); err != nil {
 		return nil, err
 	}
-	x.m.mutableSchemaMaps().SetTable(table, &next)
 	if left.Start != left.End {
+		x.m.mutableSchemaMaps().SetTable(table, &next)
 		x.batch.Set(stateKey, append([]byte{stored.IndexSummarizing}, left.Start...))
 		return &command.Result{Rest: []command.Span{left}}, nil
 	}
 	next.MarkIndexLoading(index)
+	x.m.mutableSchemaMaps().SetTable(table, &next)
 	x.batch.Set(stateKey, stored.AppendLoading(nil, x.index))
 	x.m.forgetEndedIndexLoads()
 	x.m.indexLoads[command.BuildIndex{Table: table, Index: index}] = &indexLoad{unwritten: true}

@@ -19,24 +19,30 @@ func Load(r storage.Reader, partition object.PartitionID) (*Schema, error) {
 	if v.Floor, err = stored.NewLookup(r).Floor(); err != nil {
 		return nil, err
 	}
+	l := loader{Schema: v, tables: make(map[object.TableID]*Table)}
 	for _, part := range []struct {
 		prefix byte
 		each   func(key, value []byte) error
 	}{
-		{stored.PrefixTables, v.loadTable}, {stored.PrefixDropped, v.loadDropped}, {stored.PrefixIndexes, v.loadIndex},
+		{stored.PrefixTables, l.loadTable}, {stored.PrefixDropped, l.loadDropped}, {stored.PrefixIndexes, l.loadIndex},
 	} {
 		if err := stored.Scan(r, part.prefix, part.each); err != nil {
 			return nil, err
 		}
 	}
-	for t := range v.Tables.Values() {
-		v.updateMembers(t.Desc.ID, nil, t)
-		v.count(t, 1)
+	for id, t := range l.tables {
+		v.SetTable(id, t)
 	}
 	return v, nil
 }
 
-func (v *Schema) loadTable(key, value []byte) error {
+// loader keeps the tables out of a Schema until their indexes have been read.
+type loader struct {
+	*Schema
+	tables map[object.TableID]*Table
+}
+
+func (l loader) loadTable(key, value []byte) error {
 	id, err := stored.TableOfKey(key)
 	if err != nil {
 		return err
@@ -49,23 +55,23 @@ func (v *Schema) loadTable(key, value []byte) error {
 	if err != nil {
 		return err
 	}
-	t.Partition = v.Partition
-	v.Tables.Set(id, t)
+	t.Partition = l.Partition
+	l.tables[id] = t
 	return nil
 }
 
-func (v *Schema) loadDropped(key, _ []byte) error {
+func (l loader) loadDropped(key, _ []byte) error {
 	id, err := stored.TableOfKey(key)
-	v.Dropped.Add(id)
+	l.Dropped.Add(id)
 	return err
 }
 
 // loadIndex restores the state of one local index. Its table must already be loaded.
-func (v *Schema) loadIndex(key, value []byte) error {
+func (l loader) loadIndex(key, value []byte) error {
 	if len(key) != 8 {
 		return stored.Corrupt("index key")
 	}
-	t, id := v.Tables.Get(object.TableID(binary.BigEndian.Uint32(key))), object.OID(binary.BigEndian.Uint32(key[4:]))
+	t, id := l.tables[object.TableID(binary.BigEndian.Uint32(key))], object.OID(binary.BigEndian.Uint32(key[4:]))
 	if t == nil || len(value) == 0 || !t.MaintainIndex(id) {
 		return stored.Corrupt("index")
 	}

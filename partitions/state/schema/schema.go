@@ -29,14 +29,15 @@ func (v *Schema) CloneMaps() {
 	v.Dropped = maps.Clone(v.Dropped)
 }
 
-// SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps.
+// SetTable adds or replaces a table, or removes it if t is nil. The caller must own the schema's maps, and must not modify t
+// afterwards.
 func (v *Schema) SetTable(id object.TableID, t *Table) {
 	v.updateMembers(id, v.Tables.Get(id), t)
 	v.count(v.Tables.Get(id), -1)
 	if t == nil {
 		v.Tables.Delete(id)
 	} else {
-		v.Tables.Set(id, t)
+		v.Tables.Set(id, share(t))
 		v.count(t, 1)
 	}
 }

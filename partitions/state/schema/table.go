@@ -43,7 +43,7 @@ type Table struct {
 	// MissingBytes is how much larger a decoded row can be than its stored form, because of default values of
 	// columns that were added later.
 	MissingBytes int
-	// Partition is the partition whose schema has the table.
+	// Partition is the partition whose schema has the table. It is valid only for a copy table, because others may be shared.
 	Partition object.PartitionID
 }
 
