@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"slices"
 
@@ -204,12 +205,19 @@ func (o *Objects) OverloadsNamed(name string) []*Definition {
 	return o.definitionsWith(term{kind: isNamed, name: name})
 }
 
-func (o *Objects) tablesWith(x term) (list []*Table) {
-	for id := range o.tableIndex.ids.Get(x).Keys() {
-		list = append(list, o.Tables.Get(id))
+func (o *Objects) tablesWith(x term) []*Table {
+	return slices.SortedFunc(o.eachTableWith(x), compareTables)
+}
+
+// eachTableWith is like tablesWith, but has no particular order.
+func (o *Objects) eachTableWith(x term) iter.Seq[*Table] {
+	return func(yield func(*Table) bool) {
+		for id := range o.tableIndex.ids.Get(x).Keys() {
+			if !yield(o.Tables.Get(id)) {
+				return
+			}
+		}
 	}
-	slices.SortFunc(list, compareTables)
-	return list
 }
 
 func (o *Objects) definitionsWith(x term) (list []*Definition) {

@@ -93,14 +93,27 @@ func (t *Table) PlacementOptions() map[string]string {
 // Rules combine the rules of all member tables. It is fenced if any member table is fenced, and then has a Holder only
 // if every fenced member table has one.
 func (o *Objects) describeGroups(id object.TableID) *Table {
-	members := o.GroupTables(id)
-	if members == nil {
+	members := o.eachTableWith(term{kind: inPlacementGroups, oid: object.OID(id)})
+	var first *Table
+	for t := range members {
+		if first == nil || compareMembers(t, first) < 0 {
+			first = t
+		}
+	}
+	if first == nil {
 		return nil
 	}
-	g := *members[0]
+	var different []*Table // usually none, even among the thousands of tables of a schema group
+	for t := range members {
+		if t != first && (t.Fenced || !t.Rules.mergesLike(&first.Rules)) {
+			different = append(different, t)
+		}
+	}
+	slices.SortFunc(different, compareMembers)
+	g := *first
 	g.ID = id
-	for _, t := range members[1:] {
-		if !g.Fenced || t.Fenced && !g.BlocksAssignments() {
+	for _, t := range different {
+		if t.Fenced && (!g.Fenced || !g.BlocksAssignments()) {
 			g.Fenced, g.Holder, g.Compatible = t.Fenced, t.Holder, t.Compatible
 		}
 		g.Rules.merge(&t.Rules)
@@ -141,6 +154,11 @@ func (o *Objects) UpdateGroups(before, groups, entries TableMap) (newGroups, new
 		}
 	}
 	return groups, entries
+}
+
+// mergesLike reports whether two sets of rules are equal in all that merge considers.
+func (r *PlacementRules) mergesLike(other *PlacementRules) bool {
+	return r.RegionKey == other.RegionKey && r.Budget == other.Budget && maps.Equal(r.Require, other.Require)
 }
 
 // merge tightens r so that it also enforces the other set of rules. If the two sets require different values for the

@@ -47,7 +47,27 @@ func (s *Snapshot) SchemaSlot(schema *Schema) object.HashSlot {
 
 // StoredTablesIn is like TablesIn, but omits the views that are not materialized.
 func (o *Objects) StoredTablesIn(schema object.OID) []*Table {
-	return slices.DeleteFunc(slices.Clone(o.TablesIn(schema)), (*Table).IsView)
+	return slices.DeleteFunc(o.TablesIn(schema), (*Table).IsView)
+}
+
+// OldestStoredTable returns the first of StoredTablesIn that satisfies a condition, or nil if there is none. It sorts nothing.
+func (o *Objects) OldestStoredTable(schema object.OID, match func(*Table) bool) (oldest *Table) {
+	for t := range o.eachTableWith(term{kind: inSchema, oid: schema}) {
+		if (oldest == nil || t.OID < oldest.OID) && !t.IsView() && match(t) {
+			oldest = t
+		}
+	}
+	return oldest
+}
+
+// HasStoredTables reports whether StoredTablesIn would return a table.
+func (o *Objects) HasStoredTables(schema object.OID) bool {
+	for t := range o.eachTableWith(term{kind: inSchema, oid: schema}) {
+		if !t.IsView() {
+			return true
+		}
+	}
+	return false
 }
 
 // SchemaGroupKey returns the value of SchemaColumn for a table in a schema group. The schema need not be committed yet.

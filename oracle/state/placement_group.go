@@ -100,11 +100,10 @@ func (t *applyContext) joinSchemaGroup(d, replaced *catalog.Table) {
 	if !d.InSchemaGroup() {
 		return
 	}
-	for _, m := range append(t.StoredTablesIn(d.Schema), replaced) {
-		if m != nil && m.Placement.Schema == d.Placement.Schema {
-			d.Placement.Group = m.Placement.Group
-			return
-		}
+	isMember := func(m *catalog.Table) bool { return m != nil && m.Placement.Schema == d.Placement.Schema }
+	if m := cmp.Or(t.OldestStoredTable(d.Schema, isMember), replaced); isMember(m) {
+		d.Placement.Group = m.Placement.Group
+		return
 	}
 	d.Placement.Group.ID = object.TableID(t.newOID())
 }

@@ -49,7 +49,7 @@ func (dx *executor) enterSchema(ctx context.Context, t *catalog.Table) (release 
 		unlock()
 		return nil, routing.ErrReplan
 	}
-	if !t.InSchemaGroup() || len(snap.StoredTablesIn(t.Schema)) > 0 {
+	if !t.InSchemaGroup() || snap.HasStoredTables(t.Schema) {
 		return unlock, nil
 	}
 	// Outside a transaction, the two locks have different owners, which could wait for each other through a queued request.
