@@ -1,5 +1,5 @@
 // Package tenantpool is an example of a connection pool that sends each tenant's statements to the node that leads the
-// tenant's rows. Copy it into your application. See docs/guides/load-balancing.md.
+// tenant's rows. Copy it into your application. See docs/guides/deployment.md.
 //
 // Any node gives right results for any tenant, so an outdated route costs only a round trip.
 package tenantpool
