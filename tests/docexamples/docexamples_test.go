@@ -39,7 +39,6 @@ func TestSQL(t *testing.T) {
 // first line. Backups go to a temporary directory.
 func TestDocuments(t *testing.T) {
 	for _, page := range []string{
-		"getting-started.md",
 		"concepts/allocator.md",
 		"concepts/change-log.md",
 		"concepts/round-trips.md",

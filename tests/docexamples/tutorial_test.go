@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -57,7 +58,7 @@ func startDemo(t *testing.T) (dsn string) {
 	return ""
 }
 
-// TestPlacementTutorial follows the tutorial on the demo's cluster, and checks what its text promises.
+// TestPlacementTutorial follows the second part of the first tutorial on the demo's cluster, and checks what its text promises.
 func TestPlacementTutorial(t *testing.T) {
 	dsn := startDemo(t)
 	await := func(condition string) {
@@ -72,7 +73,9 @@ func TestPlacementTutorial(t *testing.T) {
 			t.Fatalf("%v\n%s", err, psql(t, dsn, "TABLE ssmr.locality; TABLE ssmr.crossings"))
 		}
 	}
-	steps := harness.CodeBlocks(t, filepath.Join(root, "docs/placement-tutorial.md"), "sql")
+	// The earlier blocks are for "demo --grow", on which tests/cluster/deployment runs them.
+	steps := harness.CodeBlocks(t, filepath.Join(root, "docs/getting-started.md"), "sql")
+	steps = steps[slices.IndexFunc(steps, func(sql string) bool { return strings.HasPrefix(sql, "SELECT transactions") }):]
 	step := func(mentions ...string) {
 		t.Helper()
 		out := psql(t, dsn, steps[0], "-a")

@@ -51,7 +51,7 @@ func TestGrowingClusterSpreadsTenants(t *testing.T) {
 		JOIN company c ON c.id = p.company_id + 0 WHERE t._partition = c._partition AND p._partition = c._partition`)
 	await("string_agg(relname, ',') = 'chosen' FROM pg_class WHERE reloptions IS NOT NULL") // a dump omits the server's choice
 
-	tutorial, err := os.ReadFile("../../../docs/growth-tutorial.md")
+	tutorial, err := os.ReadFile("../../../docs/getting-started.md")
 	check(t, err)
 	for _, block := range regexp.MustCompile("(?s)```sql\n(.*?)```").FindAllSubmatch(tutorial, -1) {
 		for sql := range strings.SplitSeq(strings.TrimSpace(string(block[1])), ";\n") {
