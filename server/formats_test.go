@@ -37,6 +37,7 @@ func TestFormats(t *testing.T) {
 	})
 	g.Constants("allocator methods", formattest.Names{"led groups": rpc.MethodLedGroups, "steps": rpc.MethodAllocatorSteps})
 	g.Constants("clock methods", formattest.Names{"wall clock": rpc.MethodWallClock})
+	g.Constants("cursor methods", formattest.Names{"age of key changes": rpc.MethodKeyChangeAge})
 	g.Constants("usage methods", formattest.Names{"usage": rpc.MethodUsage})
 	g.Constants("disk methods", formattest.Names{"free space": rpc.MethodFreeSpace})
 	g.Constants("disk notices", formattest.Names{"method": rpc.MethodDiskLevel, "enough": diskspace.Enough, "low": diskspace.Low, "full": diskspace.Full, "exhausted": diskspace.Exhausted})

@@ -9,6 +9,7 @@ import (
 	"math"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
@@ -172,7 +173,7 @@ func (n *Node) startExecutor(context.Context) error {
 			return n.view.Cache.BeginCatalogTxn(id, role)
 		},
 		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, LockLease: n.sql.locks, TryPolicy: trials.run,
-		Delegations: n.replicas.client.Delegations(), StatisticsPeers: statisticsPeers{n.peers},
+		Delegations: n.replicas.client.Delegations(), StatisticsPeers: statisticsPeers{n.peers}, KeyChangeAge: n.keyChangeAge,
 		Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
 	})
 	if err != nil {
@@ -190,11 +191,24 @@ func (n *Node) startExecutor(context.Context) error {
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
 	rpc.Provide(n.peers, rpc.MethodGroupWork, executor.GroupWork)
+	rpc.Serve(n.peers, rpc.MethodKeyChangeAge, func(_ context.Context, table object.OID) ([]time.Duration, error) {
+		return []time.Duration{executor.Transactions().KeyChanges.Age(table)}, nil
+	})
 	n.shareLimitedWork(executor.Limiter())
 	rpc.Provide(n.peers, rpc.MethodLeadership, n.monitor.Leadership)
 	n.sql.locks.ServeTables(executor.Transactions().Locks)
 	n.life.run("lease of table locks", n.sql.locks.RenewLease)
 	return nil
+}
+
+// keyChangeAge implements execute.Dependencies.KeyChangeAge.
+func (n *Node) keyChangeAge(ctx context.Context, table object.OID) time.Duration {
+	own := func() []time.Duration { return []time.Duration{math.MaxInt64} }
+	ages, silent := rpc.CallEach(ctx, n.peers, rpc.MethodKeyChangeAge, table, own, nil)
+	if len(silent) > 0 || len(ages) == 0 {
+		return 0
+	}
+	return slices.Min(ages)
 }
 
 // shareLimitedWork exchanges the work of placement groups that have a rate limit with the other nodes.

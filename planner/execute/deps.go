@@ -39,6 +39,9 @@ type Dependencies struct {
 	Await func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	// ClaimTables calls locking.Manager.ClaimTables on all reachable nodes. If it is nil, this is the only node.
 	ClaimTables func(context.Context, tablelocks.Claim) []object.TransactionID
+	// KeyChangeAge returns the least keyhistory.Recent.Age of the other nodes, or 0 if one does not answer. If it is nil, this is the
+	// only node.
+	KeyChangeAge func(context.Context, object.OID) time.Duration
 	// LockLease is nil if this is the only node.
 	LockLease  tablelocks.Lease
 	Partitions txn.Partitions

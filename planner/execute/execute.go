@@ -126,7 +126,8 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge, RowLocks: cfg.RowLocks,
 	}, x.router, txn.Dependencies{
 		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences,
-		BeginCatalogTxn: deps.BeginCatalogTxn, Await: deps.Await, ClaimTables: deps.ClaimTables, LockLease: deps.LockLease, Sampler: deps.Sampler, Trace: deps.Trace,
+		BeginCatalogTxn: deps.BeginCatalogTxn, Await: deps.Await, ClaimTables: deps.ClaimTables, LockLease: deps.LockLease,
+		KeyChangeAge: deps.KeyChangeAge, Sampler: deps.Sampler, Trace: deps.Trace,
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Relocate: func(ids []object.ID) { x.moves.Relocate(ids) },
 		CountChanges: x.statistics.CountChanges,
 	})

@@ -60,3 +60,6 @@ const MethodLimitedWork uint16 = 0x0324
 
 // MethodLockLease renews the lease of a node's table locks, or asks whether it has lapsed.
 const MethodLockLease uint16 = 0x0325
+
+// MethodKeyChangeAge requests the time since a node has last committed a change of a table's primary keys.
+const MethodKeyChangeAge uint16 = 0x0326

@@ -85,7 +85,7 @@ func (wr *Writer) removeOldKeys(ctx context.Context, t *catalog.Table, r *rekeye
 		return nil
 	}
 	if !t.Follows() && !stmt.HasGuessableGroups(t) { // otherwise a cursor that misses the row fails; see WatchesRegrouping
-		wr.Tx.NoteKeyChange()
+		wr.Tx.NoteKeyChange(t.OID)
 	}
 	defer wr.Tx.Keys.NoteRekeyed(t, r.gone, r.made)()
 	return wr.DeleteByIDs(ctx, t, r.gone)

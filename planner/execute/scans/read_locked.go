@@ -117,17 +117,20 @@ func ErrRegrouped(t *catalog.Table) error {
 
 // restartIfGone returns ErrRegrouped if another transaction has removed one of the ids, which the caller has locked.
 func (sc *Scanner) restartIfGone(ctx context.Context, t *catalog.Table, ids []object.ID) error {
-	if gone, err := sc.anyGone(ctx, t, ids); !gone {
+	if gone, err := sc.countGone(ctx, t, ids); gone == 0 {
 		return err
 	}
 	return ErrRegrouped(t)
 }
 
-// anyGone reports whether another transaction has removed one of the ids, which the caller has locked. It modifies ids.
-func (sc *Scanner) anyGone(ctx context.Context, t *catalog.Table, ids []object.ID) (bool, error) {
+// countGone returns how many of the ids, which the caller has locked, other transactions have removed. It modifies ids.
+func (sc *Scanner) countGone(ctx context.Context, t *catalog.Table, ids []object.ID) (int, error) {
 	ids = slices.DeleteFunc(ids, func(id object.ID) bool { _, own := sc.Tx.ReadWriteSet().OwnWrite(id); return own })
 	existing, err := sc.ReadByIDs(ctx, t, nil, ids, 0)
-	return err == nil && slices.ContainsFunc(ids, func(id object.ID) bool { return existing[id] == nil }), err
+	if err != nil {
+		return 0, err
+	}
+	return len(slices.DeleteFunc(ids, func(id object.ID) bool { return existing[id] != nil })), nil
 }
 
 // releaseReads releases the memory that finished reads have charged to the statement since it held the given bytes.

@@ -150,7 +150,7 @@ func (f *fetchLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			return row, ok, err
 		case f.next.id != "":
 			err = f.lockBatch(ctx)
-		case f.rekeys.hasLostRow():
+		case f.rekeys.needsSearch(ctx, f.scan):
 			err = f.searchAgain(ctx)
 		default:
 			return nil, false, nil

@@ -7,7 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
@@ -15,44 +14,46 @@ import (
 )
 
 // rekeyWatch lets a READ COMMITTED cursor find the rows whose primary key has changed before it could lock them. Such a row
-// looks like a deleted one. So if a row is gone, the cursor ends with another search, as searchUntilLocked does, and returns
-// matching rows that it has not returned yet. Unless the row was gone after a wait, it takes only those with a chosen revision
-// (see txn.Transaction.NoteKeyChange), so that a deletion does not reveal inserted rows. The methods accept a nil receiver.
+// looks like a deleted one, and then like an inserted one. So if rows are gone when the cursor ends:
+//
+//  1. It asks whether any key of the table has changed. If none has, the rows were deleted.
+//  2. It searches again, and returns the new matches that have a chosen revision (see txn.Transaction.NoteKeyChange).
+//  3. If those are fewer than the rows that are gone, it returns all new matches, because an update may have followed the change of
+//     a key. It would rather return an inserted row than skip one that has matched throughout.
+//
+// The methods accept a nil receiver.
 type rekeyWatch struct {
-	waited   bool // the holder of that lock may also have changed the rows of later batches
-	lost     bool // a row of the latest search was gone
-	takesAll bool // a row was gone after a wait
-	searches int  // the number of repeated searches
+	missing  int // the rows that were gone, minus those that repeated searches have returned
+	searches int // the number of repeated searches
 
 	returned *operator.Buffer   // the ids of the returned rows, which can spill until a search needs them
 	known    map[object.ID]bool // those that were returned before the latest search
 }
 
-func (w *rekeyWatch) hasLostRow() bool { return w != nil && w.lost && w.searches < MaxSearches }
+// needsSearch reports whether r must search again, after it has exhausted its latest search.
+func (w *rekeyWatch) needsSearch(ctx context.Context, r *lockingScan) bool {
+	if w == nil {
+		return false
+	}
+	if w.missing > 0 && w.searches == 0 && !r.tx.KeysMayHaveChanged(ctx, r.s.Table.OID) {
+		w.missing = 0
+	}
+	return w.missing > 0 && w.searches < MaxSearches
+}
 
 // ignores reports whether a repeated search of r must skip a row.
 func (w *rekeyWatch) ignores(r *lockingScan, c lockCandidate) bool {
 	if w == nil || w.searches == 0 {
 		return false
 	}
-	return w.known[c.id] || !w.takesAll && !command.IsChosenRevision(object.Revision(c.row[r.width-1].Int()))
+	return w.known[c.id] || w.searches == 1 && !command.IsChosenRevision(object.Revision(c.row[r.width-1].Int()))
 }
 
 // lock calls r.lockCandidates, and records the outcome. The result of r must be empty.
 func (w *rekeyWatch) lock(ctx context.Context, r *lockingScan, list []lockCandidate) error {
-	if w == nil {
-		return r.lockCandidates(ctx, list)
-	}
-	recorder := waits.From(ctx)
-	if recorder == nil {
-		ctx, recorder = waits.Record(ctx)
-	}
-	before := recorder.Total(waits.RowLock)
-	err := r.lockCandidates(ctx, list)
-	if err != nil {
+	if err := r.lockCandidates(ctx, list); err != nil || w == nil {
 		return err
 	}
-	w.waited = w.waited || recorder.Total(waits.RowLock) > before
 	var missed []object.ID
 	found := r.result.ids // in the order of list
 	for _, c := range list {
@@ -65,19 +66,17 @@ func (w *rekeyWatch) lock(ctx context.Context, r *lockingScan, list []lockCandid
 			return err
 		}
 	}
-	if w.lost && (w.takesAll || !w.waited) {
-		return nil
+	if w.searches > 0 {
+		w.missing -= len(r.result.ids)
 	}
-	gone, err := r.sc.anyGone(ctx, r.s.Table, missed)
-	w.lost = w.lost || gone
-	w.takesAll = w.takesAll || gone && w.waited
+	gone, err := r.sc.countGone(ctx, r.s.Table, missed)
+	w.missing += gone
 	return err
 }
 
 // searchAgain replaces the exhausted search by one of the latest state.
 func (f *fetchLocker) searchAgain(ctx context.Context) error {
 	r, w := f.scan, f.rekeys
-	w.lost = false
 	w.searches++
 	if w.known == nil {
 		w.known = make(map[object.ID]bool)

@@ -39,6 +39,9 @@ func (t *Transaction) Commit(ctx context.Context) error {
 	if err := t.writeMessages(ctx, true); err != nil {
 		return err
 	}
+	for _, table := range t.rekeyed {
+		defer t.mgr.KeyChanges.BeginCommit(table)()
+	}
 	err := t.state.CheckIntact()
 	c := t.newCommitter()
 	// A transaction that has only read has no effect that a table lock could protect, unless its client has asked for one.

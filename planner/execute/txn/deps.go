@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -25,6 +26,7 @@ type Dependencies struct {
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) CatalogTxn
 	Await           func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables     func(context.Context, tablelocks.Claim) []object.TransactionID
+	KeyChangeAge    func(context.Context, object.OID) time.Duration
 	LockLease       tablelocks.Lease
 	Sampler         *workload.Sampler
 	Trace           workload.Tracer

@@ -62,7 +62,7 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 func (t *Transaction) export(since rwset.TransferMark) *delegation.TxnState {
 	data, ok := t.state.Set.Export(since, t.ValidatesReads())
 	state := &delegation.TxnState{Data: data}
-	mustCommitHere := len(t.Buffer.rekeyedIDs)+len(t.Separations.byKey) > 0 || t.Locks.LockedLayout() != 0 || t.changesKeys
+	mustCommitHere := len(t.Buffer.rekeyedIDs)+len(t.Separations.byKey)+len(t.rekeyed) > 0 || t.Locks.LockedLayout() != 0
 	if !ok || mustCommitHere || !t.Deferred.Export(state) {
 		return nil
 	}

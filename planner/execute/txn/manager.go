@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/deferred"
+	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
 	"github.com/ssmr/ssmr/planner/status"
@@ -26,8 +27,9 @@ type Config struct {
 
 // Manager begins the transactions of a node, and holds the state that they share. It is safe for concurrent use.
 type Manager struct {
-	Locks     *locking.Manager
-	Snapshots *snapshots.Manager
+	Locks      *locking.Manager
+	Snapshots  *snapshots.Manager
+	KeyChanges *keyhistory.Recent
 
 	cfg      Config
 	deps     Dependencies
@@ -46,7 +48,7 @@ type Manager struct {
 
 // NewManager returns a manager that sends its requests through router.
 func NewManager(cfg Config, router *routing.Router, deps Dependencies) *Manager {
-	mgr := &Manager{cfg: cfg, deps: deps, router: router}
+	mgr := &Manager{cfg: cfg, deps: deps, router: router, KeyChanges: keyhistory.NewRecent()}
 	mgr.Locks = locking.NewManager(locking.Config{RowLocks: cfg.RowLocks}, router, locking.Dependencies{
 		Catalog: deps.Catalog, RefreshCatalog: mgr.RefreshCatalog, Partitions: deps.Partitions, Await: deps.Await, ClaimTables: deps.ClaimTables, Lease: deps.LockLease,
 	})

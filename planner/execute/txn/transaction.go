@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -112,13 +113,14 @@ type Transaction struct {
 	Schema      SchemaChanges
 	Separations Separations
 
-	observer    func(*plan.Plan) // see ObserveStatements
-	changed     changeCounts
-	messages    uint64                 // see nextMessageKey
-	revision    object.Revision        // see ChooseRevision
-	changesKeys bool                   // see NoteKeyChange
-	recording   *recording.Transaction // nil if the transaction is not recorded
-	sampled     bool                   // true once a session's transaction has been offered to the sampler
+	observer  func(*plan.Plan) // see ObserveStatements
+	changed   changeCounts
+	messages  uint64          // see nextMessageKey
+	revision  object.Revision // see ChooseRevision
+	rekeyed   []object.OID    // see NoteKeyChange
+	began     time.Time
+	recording *recording.Transaction // nil if the transaction is not recorded
+	sampled   bool                   // true once a session's transaction has been offered to the sampler
 }
 
 // Begin starts a transaction. It sends no requests.
@@ -127,7 +129,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	if opts.DelegatedCommit != nil {
 		opts.MaxBytes = min(opts.MaxBytes, delegation.MaxResultBytes)
 	}
-	t := &Transaction{mgr: mgr, opts: opts, recording: opts.Recording}
+	t := &Transaction{mgr: mgr, opts: opts, recording: opts.Recording, began: time.Now()}
 	state, catalogs, memory, locks, tables := &t.state, &t.catalogs, &t.Memory, &t.Locks, &t.tables
 	t.state = txnstate.State{
 		Serializable: opts.Isolation == Serializable, Autocommit: opts.Autocommit, Delegated: opts.DelegatedCommit != nil,
@@ -317,9 +319,24 @@ func (t *Transaction) ChooseRevision() object.Revision {
 	return t.revision
 }
 
-// NoteKeyChange gives the transaction's rows a chosen revision, by which other cursors tell a row with a new key from most
-// inserted rows.
-func (t *Transaction) NoteKeyChange() { t.changesKeys = t.ChooseRevision() != 0 }
+// NoteKeyChange must be called if the transaction changes primary keys of a table. It gives the transaction's rows a chosen revision,
+// by which other cursors tell a row with a new key from most inserted rows.
+func (t *Transaction) NoteKeyChange(table object.OID) {
+	t.ChooseRevision()
+	if !slices.Contains(t.rekeyed, table) {
+		t.rekeyed = append(t.rekeyed, table)
+	}
+}
+
+// KeysMayHaveChanged reports whether another transaction may have committed a change of a table's primary keys since this one began.
+// It asks all nodes.
+func (t *Transaction) KeysMayHaveChanged(ctx context.Context, table object.OID) bool {
+	age := t.mgr.KeyChanges.Age(table)
+	if others := t.mgr.deps.KeyChangeAge; others != nil {
+		age = min(age, others(ctx, table))
+	}
+	return age <= time.Since(t.began) // read last, so that the time for the answers errs on the safe side
+}
 
 // InheritRevision lets a replay return the values of xmin that the client has seen. The earlier attempt must never commit.
 func (t *Transaction) InheritRevision(earlier *Transaction) { t.revision = earlier.revision }

@@ -169,6 +169,42 @@ func TestFetchFindsRowsRekeyedWithoutWait(t *testing.T) {
 	})
 }
 
+// A later update removes the mark that the change of a key leaves in a row.
+func TestFetchFindsRekeyedRowAfterUpdate(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		for _, delegation := range []string{"off", "always"} {
+			other.exec("SET ssmr.delegation = " + delegation)
+			time.Sleep(time.Second) // since the previous change of a key
+			worker.want("BEGIN; DECLARE c CURSOR FOR SELECT id FROM job WHERE due < 6 ORDER BY id FOR UPDATE; FETCH c", "1")
+			other.exec("UPDATE job SET id = 400 WHERE id = 4")
+			other.exec("UPDATE job SET kind = 2 WHERE id = 400")
+			worker.want("FETCH ALL c", "2,3,5,400")
+			worker.exec("UPDATE job SET id = 4 WHERE id = 400; COMMIT")
+		}
+	})
+}
+
+func TestDeletionRevealsNoNewRows(t *testing.T) {
+	forEachQueue(t, func(worker, other session) {
+		time.Sleep(time.Second) // a node does not know what it has committed before its start
+		worker.want("BEGIN; DECLARE c CURSOR FOR SELECT id FROM job WHERE due < 6 ORDER BY id FOR UPDATE; FETCH c", "1")
+		other.exec("INSERT INTO job VALUES (0, 1, 'new', 0), (900, 1, 'new', 0) RETURNING xmin")
+		other.exec("UPDATE kind SET id = 2")
+		other.exec("BEGIN; DELETE FROM job WHERE id = 3")
+		fetched := make(chan string)
+		go func() {
+			got, _ := worker.query("FETCH ALL c")
+			fetched <- got
+		}()
+		time.Sleep(time.Second)
+		other.exec("COMMIT")
+		if got := <-fetched; got != "2,4,5" {
+			worker.Errorf("the cursor returned %q after it had waited for a deletion, want 2,4,5", got)
+		}
+		worker.exec("COMMIT")
+	})
+}
+
 func TestCurrentOfUnlockedRow(t *testing.T) {
 	forEachQueue(t, func(worker, other session) {
 		const open = "BEGIN; DECLARE c CURSOR FOR SELECT due FROM job WHERE due = 1; FETCH c"

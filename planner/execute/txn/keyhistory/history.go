@@ -2,6 +2,7 @@
 // identity other than its key, so without this record a cursor could not tell its row from another one that has taken the key.
 //
 // An updatable cursor calls Track when it is opened, and Follow to find its current row. Writes call NoteDeleted and NoteRekeyed.
+// Recent tells the cursors of other transactions that keys have changed.
 package keyhistory
 
 import (
