@@ -11,7 +11,7 @@ func TestPartitionsShareEqualTables(t *testing.T) {
 	const id, indexOID = 1, 2
 	desc := &catalog.Table{
 		ID: id, PrimaryKey: []int{0}, Columns: []catalog.Column{{Name: "k", Type: datum.Int4}, {Name: "v", Type: datum.Int4}},
-		Indexes: []catalog.Index{{OID: indexOID, Keys: []catalog.IndexKey{{Column: 1, Type: datum.Int4}}, Reads: []int{1}}},
+		Indexes: []catalog.Index{{OID: indexOID, Method: "btree", Keys: []catalog.IndexKey{{Column: 1, Type: datum.Int4}}, Reads: []int{1}}},
 	}
 	install := func(desc *catalog.Table, built bool) *Table {
 		table, err := NewTable(desc)
