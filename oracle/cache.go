@@ -95,6 +95,7 @@ type Cache struct {
 	redirects   atomic.Int64
 	updates     atomic.Int64
 	lastContact atomic.Int64 // monotonicNow at the last contact with the oracle
+	hadGap      atomic.Bool  // see noteUpdate
 	lastTimeout atomic.Int64 // monotonicNow when TryRefresh last gave up
 	// installed is the newest version of the catalog that AwaitInstalled has waited for.
 	installed atomic.Uint64

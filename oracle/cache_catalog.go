@@ -45,7 +45,8 @@ func (c *Cache) Seed(snap *catalog.Snapshot) {
 // LocalCatalog returns the catalog of this node's replica, which may be stale.
 func (s *Service) LocalCatalog() *catalog.Snapshot { return s.machine.Snapshot() }
 
-// maxCatalogStaleness is how long a node trusts its catalog without contact with the oracle.
+// maxCatalogStaleness is how long a node trusts its catalog without contact with the oracle. A schema change is acknowledged
+// only after a silent node has stopped trusting its catalog, so this must be less than tablelocks.SilenceLimit.
 const maxCatalogStaleness = 5 * time.Second
 
 var processStart = time.Now()
@@ -57,10 +58,23 @@ func monotonicNow() int64 { return processStart.UnixNano() + int64(time.Since(pr
 // Current ensures that Catalog is at most a few seconds stale. It returns immediately if the node has had recent
 // contact with the oracle.
 func (c *Cache) Current(ctx context.Context) error {
-	if time.Duration(monotonicNow()-c.lastContact.Load()) < maxCatalogStaleness {
+	if c.hasRecentContact() && !c.hadGap.Load() {
 		return nil
 	}
 	return c.Refresh(ctx)
+}
+
+func (c *Cache) hasRecentContact() bool {
+	return time.Duration(monotonicNow()-c.lastContact.Load()) < maxCatalogStaleness
+}
+
+// noteUpdate records a message of the update stream. After a pause of this process, the message may be old, so it does not restore
+// the trust in the catalog.
+func (c *Cache) noteUpdate() {
+	if !c.hasRecentContact() {
+		c.hadGap.Store(true)
+	}
+	c.lastContact.Store(monotonicNow())
 }
 
 // RefreshPlaces is like Refresh, but does not wait for committing transactions that change the catalog. It is for
@@ -112,6 +126,7 @@ func (c *Cache) refreshCatalog(ctx context.Context, items []struct{}) ([]struct{
 	err := c.fetchCatalog(ctx, false)
 	if err == nil {
 		c.lastContact.Store(max(asked, c.lastContact.Load()))
+		c.hadGap.Store(false)
 	}
 	return items, err
 }

@@ -266,6 +266,6 @@ func (c *Cache) receive(ctx context.Context, conn net.Conn, silence time.Duratio
 			return errNotLeader
 		}
 		// Only the leader vouches for the catalog. An isolated node still gets frameNotLeader from its own replica.
-		c.lastContact.Store(monotonicNow())
+		c.noteUpdate()
 	}
 }

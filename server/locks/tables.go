@@ -24,12 +24,13 @@ type Tables interface {
 func (s *Service) ServeTables(tables Tables) {
 	s.tables = tables
 	rpc.Serve(s.cfg.Peers, rpc.MethodClaimTables, func(ctx context.Context, claim tablelocks.Claim) ([]object.TransactionID, error) {
+		var err error
 		if len(claim.Tables) == 0 {
 			ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout)
 			defer cancel()
-			_ = s.cfg.Oracle.RefreshPlaces(ctx) // waiters must see the new schema, or their COMMIT would fail
+			err = s.cfg.Oracle.RefreshPlaces(ctx) // waiters must see the new schema, or their COMMIT would fail
 		}
-		return tables.ClaimTables(claim), nil
+		return tables.ClaimTables(claim), err
 	})
 	rpc.Provide(s.cfg.Peers, rpc.MethodTableLocks, tables.TableLocks)
 	rpc.Serve(s.cfg.Peers, rpc.MethodLockLease, s.serveLease)
@@ -37,11 +38,12 @@ func (s *Service) ServeTables(tables Tables) {
 }
 
 // ClaimTables announces a table lock request to all nodes, and returns the transactions that hold conflicting locks.
-// A node that does not respond counts as a holder until its lease has lapsed.
+// A node that does not respond counts as a holder until its lease has lapsed. For a claim without tables, so does a node that could
+// not refresh its catalog.
 func (s *Service) ClaimTables(ctx context.Context, claim tablelocks.Claim) []object.TransactionID {
 	own := func() []object.TransactionID { return s.tables.ClaimTables(claim) }
 	holders, silent := rpc.CallEach(ctx, s.cfg.Peers, rpc.MethodClaimTables, claim, own, nil)
-	if claim.Held || len(claim.Tables) == 0 { // the caller ignores the holders
+	if claim.Held && len(claim.Tables) > 0 { // the caller ignores the holders
 		return holders
 	}
 	for _, node := range s.mayHoldLocks(ctx, silent) {

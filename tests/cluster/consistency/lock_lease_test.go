@@ -128,6 +128,53 @@ func TestReturningNodeHonorsLocks(t *testing.T) {
 	})
 }
 
+// A node checks privileges, routines and types in its own catalog. None may use the old ones after a change was acknowledged.
+func TestSchemaChangeOutwaitsSilentNode(t *testing.T) {
+	for name, test := range map[string]struct{ change, query string }{
+		"privilege":   {"REVOKE EXECUTE ON FUNCTION f FROM PUBLIC", "SELECT f()"},
+		"membership":  {"REVOKE staff FROM clerk", "SELECT 'old' WHERE pg_has_role('staff', 'MEMBER')"},
+		"routine":     {"CREATE OR REPLACE FUNCTION f() RETURNS text RETURN 'new'", "SELECT f()"},
+		"enum":        {"ALTER TYPE age RENAME VALUE 'old' TO 'new'", "SELECT enum_first(NULL::age)::text"},
+		"transaction": {"BEGIN; ALTER TABLE t ADD n int; DROP FUNCTION f; COMMIT", "SELECT f()"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			testcluster.Run(t, func(t *testing.T) { testChangeWithSilentNode(t, test.change, test.query) })
+		})
+	}
+}
+
+func testChangeWithSilentNode(t *testing.T, change, query string) {
+	c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+	c.Settle()
+	away, admin := c.Others(c.Leader(1))[0], harness.Connect(t, c.Leader(1))
+	harness.MustExec(t, admin, `CREATE ROLE staff; CREATE ROLE clerk IN ROLE staff; CREATE TYPE age AS ENUM ('old');
+		CREATE FUNCTION f() RETURNS text RETURN 'old'; CREATE TABLE t (id int PRIMARY KEY)`)
+	clerk := harness.Connect(t, away)
+	harness.MustExec(t, clerk, "SET ROLE clerk; SET statement_timeout = '3s'")
+	seesOld := func() bool {
+		var got string
+		return clerk.QueryRow(t.Context(), query).Scan(&got) == nil && got == "old"
+	}
+	if !seesOld() {
+		t.Fatalf("%s does not return the old value before the change", query)
+	}
+	c.Network.Split(away.Name)
+	harness.MustExec(t, admin, change)
+	if seesOld() {
+		t.Errorf("%s returns the old value after %s was acknowledged", query, change)
+	}
+	begun := time.Now()
+	harness.MustExec(t, admin, "CREATE ROLE later")
+	if took := time.Since(begun); took > 2*time.Second {
+		t.Errorf("a second change has waited for %s, although the node's lease had lapsed", took)
+	}
+	c.Network.Heal(false)
+	c.Settle()
+	if seesOld() {
+		t.Errorf("%s returns the old value after the node has returned", query)
+	}
+}
+
 // A node is cut off while its sessions hold a lock and several more wait for it.
 func TestCutOffNodeDelaysOthersOnce(t *testing.T) {
 	for name, lock := range map[string]string{

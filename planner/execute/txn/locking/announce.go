@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
@@ -30,19 +32,33 @@ func (mgr *Manager) announceClaim(ctx context.Context, c tablelocks.Claim) []obj
 	// The version is read before the call, because the other nodes' refreshes may miss a later one.
 	version := mgr.deps.Catalog.Catalog().Version
 	holders := mgr.deps.ClaimTables(ctx, c)
-	if len(c.Tables) == 0 {
+	if len(c.Tables) == 0 && len(holders) == 0 {
 		mgr.announced.Store(version) // overwriting a newer version only costs an extra call
 	}
 	return holders
 }
 
-// AnnounceSchemaChange makes the reachable nodes refresh their catalogs, after a schema change has committed and before its
-// client is answered. Partitions reject a plan that has an outdated table, but a node checks constraints, types, routines
-// and privileges without asking them. before is the catalog before the change.
+// announcePause is the time between two attempts to reach a node with a schema change.
+const announcePause = 100 * time.Millisecond
+
+// AnnounceSchemaChange makes all nodes refresh their catalogs, after a schema change has committed and before its client is
+// answered. Partitions reject a plan that has an outdated table, but a node checks constraints, types, routines and privileges
+// without asking them. before is the catalog before the change.
+//
+// It waits for a silent node until that node's lease has lapsed. By then, the node no longer trusts its catalog without asking the
+// oracle; see oracle.Cache.Current.
 func (mgr *Manager) AnnounceSchemaChange(ctx context.Context, before *catalog.Snapshot) {
 	after := mgr.deps.Catalog.Catalog()
-	if after.Version > max(before.Version, mgr.announced.Load()) && !changesOnlyTemporary(before, after) {
-		mgr.announceClaim(context.WithoutCancel(ctx), tablelocks.Claim{})
+	if after.Version <= max(before.Version, mgr.announced.Load()) || changesOnlyTemporary(before, after) {
+		return
+	}
+	// A cancellation must not acknowledge the change early.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tablelocks.SilenceLimit)
+	defer cancel()
+	for len(mgr.announceClaim(ctx, tablelocks.Claim{})) > 0 {
+		if !backoff.Sleep(ctx, announcePause) {
+			return
+		}
 	}
 }
 
