@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// unsentChange is a line in the output of Salvage. Values are in PostgreSQL's text format, or null. The rows of a table that was never
-// published are inserts without a transaction and a time.
+// unsentChange is a line in the output of Salvage. Values are in PostgreSQL's text format, or null. The rows of a table that was created
+// after the cutover are inserts without a transaction and a time.
 type unsentChange struct {
 	Transaction string             `json:"transaction,omitempty"` // the position of its commit
 	Time        time.Time          `json:"time,omitzero"`
@@ -43,7 +43,7 @@ func (m *Migration) Salvage(ctx context.Context, w io.Writer) error {
 	}
 	m.observer.Log("closed the database in ssmr")
 	changes, err := m.writeUnsent(ctx, w)
-	rows, failure := m.writeUnpublished(ctx, w)
+	rows, failure := m.writeLaterTables(ctx, w)
 	if failure != nil {
 		return failure
 	}
@@ -107,9 +107,10 @@ func (m *Migration) writeUnsent(ctx context.Context, w io.Writer) (changes int, 
 	return changes, err
 }
 
-// writeUnpublished writes the rows of the tables that were created in the target after the cutover, which are in no stream. It also
-// reports the tables that were dropped.
-func (m *Migration) writeUnpublished(ctx context.Context, w io.Writer) (total int, err error) {
+// writeLaterTables writes the rows of the tables that were created in the target after the cutover. Even if such a table is
+// published, the source may not have finished its copy, and has lost that record with the subscription. It also reports the tables that
+// were dropped.
+func (m *Migration) writeLaterTables(ctx context.Context, w io.Writer) (total int, err error) {
 	tables, err := m.loadTables(ctx, m.target)
 	if err != nil {
 		return 0, err
@@ -118,23 +119,29 @@ func (m *Migration) writeUnpublished(ctx context.Context, w io.Writer) (total in
 	if err != nil {
 		return 0, err
 	}
-	for _, t := range tables {
-		delete(copies, t.Name)
-	}
-	for _, name := range slices.Sorted(maps.Keys(copies)) {
-		m.observer.Log(fmt.Sprintf("warning: table %s was dropped or renamed in ssmr after the cutover", name))
-	}
-	if tables, err = m.target.unpublished(ctx, tables); err != nil {
+	unpublished, err := m.target.unpublished(ctx, tables)
+	if err != nil {
 		return 0, err
 	}
 	for _, t := range tables {
+		_, copied := copies[t.Name]
+		delete(copies, t.Name)
+		state := "so PostgreSQL has received none of its rows"
+		if !slices.Contains(unpublished, t) {
+			if copied || t.Partitioned {
+				continue
+			}
+			state = "and PostgreSQL has its rows only if the subscription had finished copying them"
+		}
 		rows, err := m.writeRows(ctx, t, json.NewEncoder(w))
 		if err != nil {
 			return 0, fmt.Errorf("could not read table %s: %w", t.Name, err)
 		}
 		total += rows
-		m.observer.Log(fmt.Sprintf("warning: table %s was created in ssmr after the cutover, so PostgreSQL has received none of its rows; wrote its %s as inserts",
-			t.Name, count(rows, "row")))
+		m.observer.Log(fmt.Sprintf("warning: table %s was created in ssmr after the cutover, %s; wrote its %s as inserts", t.Name, state, count(rows, "row")))
+	}
+	for _, name := range slices.Sorted(maps.Keys(copies)) {
+		m.observer.Log(fmt.Sprintf("warning: table %s was dropped or renamed in ssmr after the cutover", name))
 	}
 	return total, nil
 }

@@ -124,6 +124,7 @@ func returnWithoutTarget(t *testing.T, p pair, cluster *harness.Cluster) {
 	p.target.as("app", "UPDATE sale SET note = 'unsent' WHERE id = 1; DELETE FROM shelf WHERE id = 7")
 	p.target.as("app", `CREATE TABLE sale_2040 PARTITION OF sale FOR VALUES FROM ('2040-01-01') TO ('2041-01-01'); DROP TABLE debt;
 		INSERT INTO sale VALUES (9, '2040-06-01 00:00+00')`)
+	p.target.run("CREATE TABLE half_added AS SELECT 5 AS id; ALTER PUBLICATION ssmr_migration ADD TABLE half_added")
 	for _, n := range cluster.Nodes {
 		n.Kill()
 	}
@@ -149,9 +150,10 @@ func returnWithoutTarget(t *testing.T, p pair, cluster *harness.Cluster) {
 	}
 	contains(t, string(lines), `"change":"update","table":"public.sale_old","new":{"id":"1","note":"unsent",`,
 		`"change":"delete","table":"public.shelf","old":{"id":"7"}}`,
+		`{"change":"insert","table":"public.half_added","new":{"id":"5"}}`,
 		`{"change":"insert","table":"public.sale_2040","new":{"id":"9","note":null,"paid":"2040-06-01 00:00:00+00"}}`)
 	contains(t, p.Run(1, "failback", "--yes"), "TABLE public.sale_2040: PostgreSQL lacks it", "TABLE public.debt: only PostgreSQL has it")
-	p.Run(0, "failback", "--yes", "--accept", "*sale_2040*", "--accept", "*debt*")
+	p.Run(0, "failback", "--yes", "--accept", "*sale_2040*", "--accept", "*debt*", "--accept", "*half_added*")
 	p.target.expect("postgres", "SELECT count(*) FROM pg_replication_slots", "0")
 }
 
