@@ -67,7 +67,7 @@ func (m *Migration) check(ctx context.Context) ([]object, error) {
 		return nil, err
 	}
 	for _, part := range []func(context.Context) ([]finding, error){
-		m.checkSource, m.checkRoles, m.checkTables, m.checkWayBack, m.checkRowSizes, m.checkEncoding, m.checkCollation,
+		m.checkSource, m.checkRoles, m.checkLeftoverRoles, m.checkTables, m.checkWayBack, m.checkRowSizes, m.checkEncoding, m.checkCollation,
 		m.checkCaseRules, m.checkHiddenSettings,
 		func(ctx context.Context) ([]finding, error) { return m.checkUntrustedCode(ctx, objects) },
 		func(ctx context.Context) ([]finding, error) { return m.checkTarget(ctx, objects) },

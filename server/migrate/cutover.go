@@ -162,6 +162,9 @@ func (m *Migration) completeCutover(ctx context.Context) error {
 	if err := m.reverseStream(ctx); err != nil {
 		return err
 	}
+	if err := m.unmarkRoles(ctx); err != nil {
+		return err
+	}
 	next := `PostgreSQL is closed; "ssmr-server migrate finish" removes the migration's state from ssmr`
 	if m.state.failBack {
 		next = `PostgreSQL is closed and follows ssmr; return to it with "ssmr-server migrate failback", or use "ssmr-server migrate finish"`

@@ -132,11 +132,18 @@ func (m *Migration) start(ctx context.Context) error {
 	if err := m.recordRoles(ctx, m.source, atStart); err != nil {
 		return err
 	}
+	digests, err := m.source.roleDigests(ctx)
+	if err != nil {
+		return err
+	}
 	roles, err := m.roleObjects(ctx)
 	if err != nil {
 		return err
 	}
 	if err := m.createRoleObjects(ctx, roles); err != nil {
+		return err
+	}
+	if err := m.markRoles(ctx, roles, digests); err != nil {
 		return err
 	}
 	admissions, err := m.lockOut(ctx, objects)

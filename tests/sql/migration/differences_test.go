@@ -141,6 +141,26 @@ func testLaterObjects(t *testing.T, p pair) {
 	p.target.expect("postgres", "SELECT count(*) FROM pg_database WHERE datname LIKE '%scratch%'", "0")
 }
 
+// testLeftoverRoles changes the source's roles between an aborted migration and the next one.
+func testLeftoverRoles(t *testing.T, p pair) {
+	p.source.run(`CREATE USER gone IN ROLE pg_read_all_data; CREATE USER rotated PASSWORD 'old'; CREATE USER expired; CREATE USER tuned;
+		CREATE USER unchanged`)
+	run := p.follow()
+	p.Run(0, "abort")
+	run.Kill()
+	p.source.run(`DROP ROLE gone; ALTER ROLE rotated PASSWORD 'new'; ALTER ROLE expired VALID UNTIL '2020-01-01';
+		ALTER ROLE tuned SET TimeZone = 'Asia/Tokyo'`)
+	p.target.recreate("")
+	contains(t, p.Run(1, "run"), "error: OUTDATED ROLE gone", "error: OUTDATED ROLE rotated", "error: OUTDATED ROLE expired",
+		"error: OUTDATED ROLE tuned", "found 4 errors")
+	p.target.run("DROP ROLE gone, rotated, expired, tuned")
+	p.follow()
+	p.Run(0, "cutover", "--yes")
+	const secret = "SELECT rolpassword FROM pg_authid WHERE rolname = 'rotated'"
+	p.target.expect("postgres", secret, p.source.run(secret))
+	p.target.expect("postgres", "SELECT count(*) FROM pg_shdescription WHERE description LIKE '%migration%'", "0")
+}
+
 // testRoleChanges changes the source's roles after they have been copied.
 func testRoleChanges(t *testing.T, p pair) {
 	p.source.run("CREATE USER leaver IN ROLE readers")

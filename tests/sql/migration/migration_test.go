@@ -216,6 +216,7 @@ func TestMigrate(t *testing.T) {
 		{"lock_out", lockOutSchema, testLockOut},
 		{"role_conflict", smallSchema, testRoleConflict},
 		{"role_changes", smallSchema, testRoleChanges},
+		{"leftover_roles", smallSchema, testLeftoverRoles},
 		{"ordinary_role", smallSchema, testOrdinaryRole},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, newPair(t, postgres.Address, cluster.Nodes[1].SQL, test.schema)) })
