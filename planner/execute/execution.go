@@ -47,6 +47,9 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 	if err := x.CheckPrivileges(ctx, p, settings); err != nil {
 		return nil, err
 	}
+	if x.deps.Catalog.Catalog().Version != e.startCatalog.Version { // the check has found the plan's catalog outdated
+		return nil, routing.ErrReplan
+	}
 	if p.OnlySelectsVariant() {
 		return nil, pgerror.New(pgerror.InternalError, "the statement has not been planned for the values of its parameters")
 	}

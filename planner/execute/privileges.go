@@ -10,17 +10,16 @@ import (
 )
 
 // CheckPrivileges fails if the current role lacks a privilege that the plan needs. Before failing it refreshes the
-// catalog, in case the privilege was just granted. A revoked privilege may remain usable for a few seconds.
+// catalog, in case the privilege was just granted. It also fails if the node may have missed a change of the objects that the plan uses.
 func (x *Executor) CheckPrivileges(ctx context.Context, p *plan.Plan, settings *stmt.Settings) error {
-	if len(p.RequiredPrivileges) == 0 || settings.Actor == nil {
-		return nil
-	}
-	if ofNode := p.ReadOnly && len(p.Tables) == 0; !ofNode { // ssmr.nodes must be readable while the oracle is down
+	checksRole := len(p.RequiredPrivileges) > 0 && settings.Actor != nil
+	ofNode := p.ReadOnly && len(p.Tables) == 0 // ssmr.nodes must be readable while the oracle is down
+	if checksRole && !ofNode || len(p.Definitions) > 0 {
 		if err := x.deps.Catalog.Current(ctx); err != nil {
 			return x.router.OracleError(ctx, err)
 		}
 	}
-	if missingPrivilege(p, settings.Actor()) == nil {
+	if !checksRole || missingPrivilege(p, settings.Actor()) == nil {
 		return nil
 	}
 	if err := x.txns.RefreshCatalog(ctx); err != nil {

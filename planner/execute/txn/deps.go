@@ -51,8 +51,8 @@ type Catalog interface {
 	// TryRefresh brings Catalog up to date with the schema changes that have been acknowledged. If the oracle is
 	// unreachable, it gives up after a short time.
 	TryRefresh(ctx context.Context)
-	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. A privilege that is
-	// revoked on another node may therefore remain usable on this one for those few seconds.
+	// Current calls Refresh only if the node has not heard from the oracle for a few seconds. A schema change waits that
+	// long for a silent node, so Catalog then has all changes that have been acknowledged.
 	Current(ctx context.Context) error
 }
 

@@ -131,8 +131,8 @@ func TestReturningNodeHonorsLocks(t *testing.T) {
 // A node checks privileges, routines and types in its own catalog. None may use the old ones after a change was acknowledged.
 func TestSchemaChangeOutwaitsSilentNode(t *testing.T) {
 	for name, test := range map[string]struct{ change, query string }{
-		"privilege":   {"REVOKE EXECUTE ON FUNCTION f FROM PUBLIC", "SELECT f()"},
-		"membership":  {"REVOKE staff FROM clerk", "SELECT 'old' WHERE pg_has_role('staff', 'MEMBER')"},
+		"privilege":   {"REVOKE EXECUTE ON FUNCTION f FROM staff", "SELECT f()"},
+		"membership":  {"REVOKE staff FROM clerk", "SELECT f()"},
 		"routine":     {"CREATE OR REPLACE FUNCTION f() RETURNS text RETURN 'new'", "SELECT f()"},
 		"enum":        {"ALTER TYPE age RENAME VALUE 'old' TO 'new'", "SELECT enum_first(NULL::age)::text"},
 		"transaction": {"BEGIN; ALTER TABLE t ADD n int; DROP FUNCTION f; COMMIT", "SELECT f()"},
@@ -148,7 +148,8 @@ func testChangeWithSilentNode(t *testing.T, change, query string) {
 	c.Settle()
 	away, admin := c.Others(c.Leader(1))[0], harness.Connect(t, c.Leader(1))
 	harness.MustExec(t, admin, `CREATE ROLE staff; CREATE ROLE clerk IN ROLE staff; CREATE TYPE age AS ENUM ('old');
-		CREATE FUNCTION f() RETURNS text RETURN 'old'; CREATE TABLE t (id int PRIMARY KEY)`)
+		CREATE FUNCTION f() RETURNS text RETURN 'old'; REVOKE EXECUTE ON FUNCTION f FROM PUBLIC; GRANT EXECUTE ON FUNCTION f TO staff;
+		CREATE TABLE t (id int PRIMARY KEY)`)
 	clerk := harness.Connect(t, away)
 	harness.MustExec(t, clerk, "SET ROLE clerk; SET statement_timeout = '3s'")
 	seesOld := func() bool {
