@@ -20,10 +20,10 @@ type planBuilder struct {
 	budget     *Budget
 	collations *collationBinder
 
-	// optimizer plans the queries. It also collects the plan's pushed-down expressions.
 	optimizer      optimize.Planner
 	folder         expr.ConstantFolder
 	pendingQueries []pendingQuery
+	writePrograms  []*plan.PushdownExpr // see registerPushdown
 	// lazyParams and firstLazyParam become the fields of plan.Plan.
 	lazyParams     []expr.Expr
 	firstLazyParam int
@@ -43,22 +43,24 @@ func (b *planBuilder) deferPlanning(stage *plan.Stage, q *logical.Select) {
 
 // registerPushdown queues the pushed-down expression of a write or a move to be encoded after the statement is planned.
 func (b *planBuilder) registerPushdown(p *plan.PushdownExpr) {
-	b.optimizer.Programs = append(b.optimizer.Programs, p)
+	b.writePrograms = append(b.writePrograms, p)
 }
 
 // build completes the stages and expressions of p. clientParams is the number of the client's parameters.
 func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
-	for _, q := range b.pendingQueries {
+	queries := make([]plan.Stage, len(b.pendingQueries))
+	for i, q := range b.pendingQueries {
 		var err error
-		if *q.stage, err = b.optimizer.Query(q.query); err != nil {
+		if queries[i], err = b.optimizer.Query(q.query); err != nil {
 			return err
 		}
+		*q.stage = queries[i]
 	}
 	queried := p
 	if e, ok := p.Root.(*plan.Explain); ok {
 		queried = e.Plan
 	}
-	if err := b.optimizer.Finish(queried); err != nil {
+	if err := b.optimizer.Finish(queried, queries); err != nil {
 		return err
 	}
 	optimize.UseTableOrder(queried)
@@ -66,16 +68,17 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 	b.optimizer.BatchScans(queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
-	if len(b.optimizer.Programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short
+	programs := append(b.writePrograms, optimize.Programs(queried, queries)...)
+	if len(programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short
 		return context.Cause(b.ctx)
 	}
 	if err := b.fold(queried); err != nil {
 		return err
 	}
 	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
-	p.OuterParams = b.optimizer.NumberOuterParams(queried, clientParams)
+	p.OuterParams = b.optimizer.NumberOuterParams(queried, queries, clientParams)
 	b.firstLazyParam = clientParams + len(p.OuterParams)
-	for _, prog := range b.optimizer.Programs {
+	for _, prog := range programs {
 		if err := b.preparePushdown(prog); err != nil {
 			return err
 		}

@@ -32,7 +32,7 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 
 // join returns a plan that joins two queries on their first columns. If arrays is not nil, it is a lookup join, and
 // the right query receives an array of the left keys as $1.
-func (f *fixture) join(left, right string, arrays []int) *plan.Plan {
+func (f *fixture) join(left, right string, arrays []*expr.Param) *plan.Plan {
 	f.t.Helper()
 	var params []datum.Type
 	var outer []datum.Type
@@ -80,8 +80,8 @@ func testJoinAccessMethods(t *testing.T) {
 	const left = "SELECT id, a FROM t"
 	for how, p := range map[string]*plan.Plan{
 		"hash":    f.join(left, "SELECT id, a FROM d", nil),
-		"look-up": f.join(left, "SELECT id, a FROM d WHERE id = ANY ($1)", []int{0}),
-		"ranges":  f.join(left, "SELECT id, a FROM d WHERE id >= 0 AND id = ANY ($1) AND a > 0", []int{0}),
+		"look-up": f.join(left, "SELECT id, a FROM d WHERE id = ANY ($1)", []*expr.Param{expr.NewParam(0, datum.Int4Array)}),
+		"ranges":  f.join(left, "SELECT id, a FROM d WHERE id >= 0 AND id = ANY ($1) AND a > 0", []*expr.Param{expr.NewParam(0, datum.Int4Array)}),
 	} {
 		snapshots := f.count("snapshot")
 		got := f.execute(p, nil)

@@ -141,7 +141,6 @@ func (j *joinPlanner) bestFilter(keys []joinKey, left, right *subplan) (best *bl
 // addFilter adds the semi-join filter f to its scan and returns the description for the join stage.
 func (p *Planner) addFilter(keys []joinKey, f *bloomCandidate) (*plan.JoinBloomFilter, error) {
 	out := &plan.JoinBloomFilter{Key: f.key, MaxRows: int(f.maxRightRows), Param: p.NewOuterParam(datum.Bytea)}
-	p.operatorParams = append(p.operatorParams, out.Param)
 	return out, f.from.addBloomFilter(keys[f.key].left, out.Param)
 }
 

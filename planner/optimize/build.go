@@ -267,6 +267,5 @@ func (j *joinPlanner) projectScan(p *subplan, t *logical.Table, scan *plan.Scan,
 	}
 	scan.Columns = len(p.columns)
 	p.stage = scan
-	j.planner.Programs = append(j.planner.Programs, &scan.Program)
 	return p.filter(here)
 }

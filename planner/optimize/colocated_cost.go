@@ -41,7 +41,6 @@ func (j *joinPlanner) planJoins(tree joinNode, q *logical.Select) (plan.Stage, e
 	if ordinary := (costModel{planner: p, countsRows: true}).of(separate); p.distortCost(pushed.rowsRead) > pushdownFactor*ordinary.total()+pushdownSlack {
 		return separate, nil
 	}
-	p.Programs = append(p.Programs, &pushed.scan.Program)
 	return &plan.Colocated{Joined: pushed.stage, Separate: separate}, nil
 }
 

@@ -14,12 +14,6 @@ func (p *Planner) nestedLoopOnly() bool {
 	return !p.Rules.Enabled(rule.HashJoin) && !p.Rules.Enabled(rule.MergeJoin)
 }
 
-// applyParams pairs an Apply stage with the parameters that its bindings set.
-type applyParams struct {
-	stage  *plan.Apply
-	params []*expr.Param
-}
-
 // planJoin joins the subplan left with the join tree node n, and records the row estimate.
 func (j *joinPlanner) planJoin(kind plan.JoinKind, left *subplan, n joinNode, on []condition) (*subplan, error) {
 	rightRows := j.estimateRows(n)
@@ -122,7 +116,7 @@ func (j *joinPlanner) isWorthCaching(right *subplan) bool {
 }
 
 func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on []condition) (*subplan, error) {
-	params, bind, err := left.bindLateralParams(right)
+	bind, err := left.bindLateralParams(right)
 	if err != nil {
 		return nil, err
 	}
@@ -137,8 +131,7 @@ func (j *joinPlanner) joinSubplans(kind plan.JoinKind, left, right *subplan, on 
 		if err != nil {
 			return nil, err
 		}
-		apply := &plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond, Deterministic: j.isWorthCaching(right)}
-		both.stage = j.planner.registerApply(apply, params)
+		both.stage = &plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, Bind: bind, Cond: cond, Deterministic: j.isWorthCaching(right)}
 	} else {
 		join, err := j.uncorrelatedJoin(kind, left, right, both, on)
 		if err != nil {
@@ -177,11 +170,6 @@ func (j *joinPlanner) combinedSubplan(kind plan.JoinKind, left, right *subplan, 
 	both.relations.addAll(right.relations)
 	both.rows = j.joinedRows(kind, left.rows, right.rows, on)
 	return both
-}
-
-func (p *Planner) registerApply(s *plan.Apply, params []*expr.Param) *plan.Apply {
-	p.applyStages = append(p.applyStages, applyParams{s, params})
-	return s
 }
 
 func (p *subplan) combineConditions(conds []condition) (expr.Expr, error) {

@@ -166,10 +166,8 @@ func (j *joinPlanner) lockRows(tables []*relationLeaf, provisional relationSet, 
 			joined = append(joined, c.At(rows.position(c.Index)))
 		}
 		scan.Columns = len(columns)
-		j.planner.Programs = append(j.planner.Programs, &scan.Program)
 		out.stage.Tables, out.columns = append(out.stage.Tables, plan.LockedTable{Scan: scan}), append(out.columns, joined)
 	}
-	j.planner.locksRows = true
 	return out, nil
 }
 

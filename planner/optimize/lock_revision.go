@@ -86,7 +86,6 @@ func (j *joinPlanner) lockByRevision(r *lockedRelation, rows *subplan, out *pend
 			scan.Program.Project = append(scan.Program.Project, joined[i].(*expr.Column).At(position))
 		}
 		scan.Columns = len(scan.Program.Project)
-		j.planner.Programs = append(j.planner.Programs, &scan.Program)
 		out.stage.Tables, out.columns = append(out.stage.Tables, plan.LockedTable{Scan: scan, Subtable: true}), append(out.columns, joined)
 	}
 	return nil

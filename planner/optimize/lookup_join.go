@@ -12,12 +12,6 @@ import (
 	"github.com/ssmr/ssmr/planner/rule"
 )
 
-// lookUpJoinParams pairs a lookup join with the parameters that hold the arrays of left-side keys.
-type lookUpJoinParams struct {
-	stage  *plan.Join
-	arrays []*expr.Param
-}
-
 // lookUpKey is an equality between a key column of the right table and a value of the left side.
 type lookUpKey struct {
 	cond        condition
@@ -295,21 +289,20 @@ func (j *joinPlanner) avoidCommonKey(left *subplan, l *relationLeaf, a *plan.Acc
 // limitMatches is called for a stage whose first rows, in any order, are the result of a query. If the stage is a lookup join
 // that returns all matches, no key needs more of them than the query's limit.
 func (p *Planner) limitMatches(stage plan.Stage, limit *plan.Limit) {
-	at := slices.IndexFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == stage })
-	if at < 0 || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) {
+	join, ok := stage.(*plan.Join)
+	if !ok || join.LookupParams == nil || !canEvaluateTwice(limit.Count) || !canEvaluateTwice(limit.Offset) {
 		return
 	}
-	join := p.lookUps[at].stage
 	scan, ok := join.Right.(*plan.Scan)
 	if ok && join.Cond == nil && join.LookupValues == nil && !join.OneByOne && scan.Lock == nil && scan.Limit == nil && scan.KeyLimit == nil {
-		p.limitEachKey(scan, limit, p.lookUps[at].arrays...)
+		p.limitEachKey(scan, limit, join.LookupParams...)
 	}
 }
 
 // joinBatches builds a join that runs the right side once per batch of a few hundred left rows, passing their keys
 // as arrays. The right side is the relation l, which reads table t.
 func (j *joinPlanner) joinBatches(kind plan.JoinKind, left, right *subplan, l *relationLeaf, t *logical.Table, keys []lookUpKey, arrays []*expr.Param, on []condition) (*subplan, error) {
-	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, LookupParams: []int{}} // filled in by NumberOuterParams
+	s := &plan.Join{Kind: kind, Left: left.stage, Right: right.stage, LookupParams: arrays}
 	both := j.combinedSubplan(kind, left, right, on)
 	both.stage = s
 	var err error
@@ -330,7 +323,6 @@ func (j *joinPlanner) joinBatches(kind plan.JoinKind, left, right *subplan, l *r
 	if s.Fallback, err = j.fullScanFallback(l, t); err != nil {
 		return nil, err
 	}
-	j.planner.lookUps = append(j.planner.lookUps, lookUpJoinParams{stage: s, arrays: arrays})
 	if kind.LeftOnly() {
 		both.columns, both.positions = left.columns, nil
 	}

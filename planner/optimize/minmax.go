@@ -83,7 +83,6 @@ func (p *Planner) planMultiMinMax(q *logical.Select, t *logical.Table, where exp
 			return nil, nil
 		}
 	}
-	programs := len(p.Programs)
 	for _, a := range q.Aggregates {
 		scan, err := p.scan(t, where)
 		if err != nil {
@@ -91,10 +90,8 @@ func (p *Planner) planMultiMinMax(q *logical.Select, t *logical.Table, where exp
 		}
 		one := &plan.Aggregate{Input: scan, Groups: q.Groups, Sets: q.Sets, Aggregates: []*expr.Aggregate{a}}
 		if line := (&pipelineBuilder{planner: p, q: q, scan: scan}); !line.optimizeMinMax(one) {
-			p.Programs = p.Programs[:programs]
 			return nil, nil
 		}
-		p.Programs = append(p.Programs, &scan.Program)
 		if row == nil {
 			row = one
 		} else {

@@ -47,6 +47,9 @@ func TestGolden(t *testing.T) {
 					return nil, err
 				}
 				lines, err = c.Run(line, nil)
+				if p, failure := c.Bind(line, nil); failure == nil {
+					checkScansEncoded(t, line, p)
+				}
 			default:
 				d.Fatalf(t, "unknown command %q", d.Cmd)
 			}

@@ -294,8 +294,6 @@ func (j *joinPlanner) improveLookUpJoin(found *subplan, kind plan.JoinKind, left
 	} else if path == nil || 2*path.cost(left.rows+1) > usual {
 		return found, nil
 	}
-	p.lookUps = slices.DeleteFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == s })
-	p.Programs = slices.DeleteFunc(p.Programs, func(x *plan.PushdownExpr) bool { return x == &scan.Program })
 	return j.buildParameterizedJoin(kind, left, inner, on, path)
 }
 
@@ -334,21 +332,21 @@ func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, 
 		return nil, err
 	}
 	if path.batched >= 0 {
-		join.LookupParams, join.LookupValues, join.Fallback = []int{}, values, fallback // NumberOuterParams fills in LookupParams
-		both.stage, p.lookUps = join, append(p.lookUps, lookUpJoinParams{stage: join, arrays: r.params})
+		join.LookupParams, join.LookupValues, join.Fallback = r.params, values, fallback
+		both.stage = join
 	} else {
 		apply := &plan.Apply{Kind: kind, Left: left.stage, Right: right.stage, BatchRows: batchRows, Fallback: fallback}
 		if apply.Cond, err = both.combineConditions(r.rest); err != nil {
 			return nil, err
 		}
-		for _, v := range values {
-			apply.Bind = append(apply.Bind, plan.ParamBinding{Value: v})
+		for i, v := range values {
+			apply.Bind = append(apply.Bind, plan.ParamBinding{Param: r.params[i], Value: v})
 		}
 		if fallback != nil {
 			join.Left, join.Right = &plan.Values{Columns: left.stage.Width()}, fallback.Stage
 			fallback.Stage = join
 		}
-		both.stage = p.registerApply(apply, r.params)
+		both.stage = apply
 	}
 	if kind.LeftOnly() {
 		both.columns, both.positions = left.columns, nil

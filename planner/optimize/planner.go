@@ -1,6 +1,8 @@
 package optimize
 
 import (
+	"slices"
+
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -51,16 +53,10 @@ type Planner struct {
 	UsesStatistics bool
 	// SuitsOnlyPeekedValues is set if the plan would be a poor choice for typical parameter values.
 	SuitsOnlyPeekedValues bool
-	// Programs collects the pushed-down expressions of the stages created so far. The owner of the plan encodes
-	// them.
-	Programs []*plan.PushdownExpr
 
 	nextColumn      logical.ColumnID
 	subqueries      []*logical.SubqueryExpr
 	outerParamCount int
-	applyStages     []applyParams
-	lookUps         []lookUpJoinParams
-	operatorParams  []*expr.Param // parameters of semi-join filters and of scan batches
 	shared          []plan.Stage
 	sharedNames     []string
 	sharedIndex     map[*logical.CTE]int // index in shared of each WITH query
@@ -71,8 +67,7 @@ type Planner struct {
 	predicates   map[*catalog.StoredExpr]expr.Expr // see predicateOf
 	memo         memo
 
-	steps     int  // see countStep
-	locksRows bool // a plan.LockRows stage was created
+	steps int // see countStep
 
 	trialEnd         int  // value of steps at which the current trial stops nested trials; 0 outside tryPlan
 	planningFallback bool // see planWhole
@@ -124,9 +119,9 @@ func (p *Planner) DiscardSubqueries(from, to int) {
 	}
 }
 
-// Finish plans the subqueries in expressions and stores them in out. All parameters of the plan except the outer
-// ones must already exist.
-func (p *Planner) Finish(out *plan.Plan) error {
+// Finish plans the subqueries in expressions and stores them in out. queries are the results of Query. All parameters of the plan
+// except the outer ones must already exist.
+func (p *Planner) Finish(out *plan.Plan, queries []plan.Stage) error {
 	out.Subqueries = make([]plan.Subquery, len(p.subqueries))
 	for i := len(p.subqueries) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
 		e := p.subqueries[i]
@@ -143,13 +138,36 @@ func (p *Planner) Finish(out *plan.Plan) error {
 		}
 		out.Subqueries[i] = plan.Subquery{Kind: e.Kind, Stage: stage, Test: e.Test, KeepsLast: e.KeepsLast, HasEffect: e.HasEffect, Deterministic: len(e.Params) > 0 && p.Repeatable(e.Query)}
 	}
-	out.Shared, out.SharedNames, out.LocksRows = p.shared, p.sharedNames, p.locksRows
+	out.Shared, out.SharedNames = p.shared, p.sharedNames
+	eachStage(out, queries, func(s plan.Stage) {
+		_, locks := s.(*plan.LockRows)
+		out.LocksRows = out.LocksRows || locks
+	})
 	return nil
+}
+
+// eachStage is plan.EachStage for the queries of a statement, followed by its WITH queries and its subqueries.
+func eachStage(p *plan.Plan, queries []plan.Stage, visit func(plan.Stage)) {
+	roots := slices.Concat(queries, p.Shared)
+	for _, s := range slices.Backward(p.Subqueries) {
+		roots = append(roots, s.Stage)
+	}
+	plan.EachStage(roots, visit)
+}
+
+// Programs returns the pushed-down expressions of all scans in a finished plan.
+func Programs(p *plan.Plan, queries []plan.Stage) (list []*plan.PushdownExpr) {
+	eachStage(p, queries, func(s plan.Stage) {
+		if scan, ok := s.(*plan.Scan); ok {
+			list = append(list, &scan.Program)
+		}
+	})
+	return list
 }
 
 // NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns their
 // types. The indexes follow those of the client's parameters.
-func (p *Planner) NumberOuterParams(out *plan.Plan, clientParams int) []datum.Type {
+func (p *Planner) NumberOuterParams(out *plan.Plan, queries []plan.Stage, clientParams int) []datum.Type {
 	var types []datum.Type
 	number := func(x *expr.Param) int {
 		if x.Index >= outerParamBase {
@@ -168,17 +186,27 @@ func (p *Planner) NumberOuterParams(out *plan.Plan, clientParams int) []datum.Ty
 			s.Params = append(s.Params, number(x))
 		}
 	}
-	for _, a := range p.applyStages {
-		for i, x := range a.params {
-			a.stage.Bind[i].Param = number(x)
-		}
+	if p.outerParamCount == 0 {
+		return types
 	}
-	for _, l := range p.lookUps {
-		for _, x := range l.arrays {
-			l.stage.LookupParams = append(l.stage.LookupParams, number(x))
+	var bound, arrays, others []*expr.Param
+	eachStage(out, queries, func(s plan.Stage) {
+		switch s := s.(type) {
+		case *plan.Apply:
+			for _, b := range s.Bind {
+				bound = append(bound, b.Param)
+			}
+		case *plan.Join:
+			arrays = append(arrays, s.LookupParams...)
+		case *plan.Scan:
+			others = append(others, s.Filters...)
+			if s.Batch != nil {
+				others = append(others, s.Batch.Keys)
+			}
 		}
-	}
-	for _, x := range p.operatorParams {
+	})
+	slices.SortFunc(others, func(a, b *expr.Param) int { return a.Index - b.Index })
+	for _, x := range slices.Concat(bound, arrays, others) {
 		number(x)
 	}
 	return types

@@ -110,12 +110,11 @@ func (p *Planner) Query(q *logical.Select) (plan.Stage, error) {
 func (p *Planner) planWithVolatileLimit(q *logical.Select) (plan.Stage, error) {
 	own, limit := *q, *q.Limit
 	own.Limit = &limit
-	var params []*expr.Param
 	var bind []plan.ParamBinding
 	for _, x := range []*expr.Expr{&limit.Offset, &limit.Count} {
 		if *x != nil && p.exprMayChange(*x) {
 			param := p.NewOuterParam((*x).Type())
-			params, bind = append(params, param), append(bind, plan.ParamBinding{Value: *x})
+			bind = append(bind, plan.ParamBinding{Param: param, Value: *x})
 			*x = param
 		}
 	}
@@ -123,13 +122,13 @@ func (p *Planner) planWithVolatileLimit(q *logical.Select) (plan.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return p.withParams(stage, params, bind), nil
+	return withParams(stage, bind), nil
 }
 
-// withParams returns a stage that sets params to values that need no row, and then runs stage.
-func (p *Planner) withParams(stage plan.Stage, params []*expr.Param, bind []plan.ParamBinding) plan.Stage {
+// withParams returns a stage that sets parameters to values that need no row, and then runs stage.
+func withParams(stage plan.Stage, bind []plan.ParamBinding) plan.Stage {
 	one := &plan.Values{Rows: [][]expr.Expr{nil}}
-	return p.registerApply(&plan.Apply{Kind: plan.InnerJoin, Left: one, Right: stage, Bind: bind}, params)
+	return &plan.Apply{Kind: plan.InnerJoin, Left: one, Right: stage, Bind: bind}
 }
 
 // planJoinQuery creates the stages of a query over a join tree whose tables are read separately.
@@ -198,7 +197,6 @@ func (p *Planner) planSingleTable(q *logical.Select, t *logical.Table, where exp
 	if err != nil {
 		return nil, err
 	}
-	p.Programs = append(p.Programs, &scan.Program)
 	line := &pipelineBuilder{planner: p, q: q, scan: scan, stage: scan}
 	return line.build(), nil
 }

@@ -20,13 +20,10 @@ const maxRowsPerKey = 32
 
 // BatchScans gives the correlated scans of a finished plan their batches. It must follow UseTableOrder.
 func (p *Planner) BatchScans(out *plan.Plan) {
-	if p.outerParamCount == 0 || p.locksRows || out.HasModifyingCTE() || !p.Rules.Enabled(rule.BatchScan) {
+	if p.outerParamCount == 0 || out.LocksRows || out.HasModifyingCTE() || !p.Rules.Enabled(rule.BatchScan) {
 		return
 	}
-	b := &scanBatcher{planner: p, plan: out, outer: map[*expr.Param]outerColumn{}, applyParams: map[*plan.Apply][]*expr.Param{}}
-	for _, a := range p.applyStages {
-		b.applyParams[a.stage] = a.params
-	}
+	b := &scanBatcher{planner: p, plan: out, outer: map[*expr.Param]outerColumn{}}
 	switch r := out.Root.(type) {
 	case *plan.Query:
 		b.visit(r.Stage)
@@ -45,10 +42,9 @@ func (p *Planner) BatchScans(out *plan.Plan) {
 
 // scanBatcher is the state of BatchScans. It visits the stage that binds a parameter before the scans that use it.
 type scanBatcher struct {
-	planner     *Planner
-	plan        *plan.Plan
-	applyParams map[*plan.Apply][]*expr.Param
-	outer       map[*expr.Param]outerColumn
+	planner *Planner
+	plan    *plan.Plan
+	outer   map[*expr.Param]outerColumn
 }
 
 // outerColumn is the column that supplies an outer parameter.
@@ -75,9 +71,9 @@ func (b *scanBatcher) visit(stage plan.Stage) {
 		b.addLookupBatch(s)
 		return
 	case *plan.Apply:
-		for i, param := range b.applyParams[s] {
+		for _, bind := range s.Bind {
 			if s.BatchRows <= 1 {
-				b.bind(param, s.Bind[i].Value, &s.Left)
+				b.bind(bind.Param, bind.Value, &s.Left)
 			}
 		}
 	case *plan.Filter:
@@ -157,9 +153,8 @@ func (b *scanBatcher) addBatch(s *plan.Scan) {
 // addLookupBatch gives the right side of a lookup join a batch, if the join's keys come from a scan that has one.
 func (b *scanBatcher) addLookupBatch(join *plan.Join) {
 	p := b.planner
-	at := slices.IndexFunc(p.lookUps, func(l lookUpJoinParams) bool { return l.stage == join })
 	s, ok := join.Right.(*plan.Scan)
-	if at < 0 || !ok || len(join.LeftKeys) != 1 || join.LookupValues != nil || join.OneByOne {
+	if join.LookupParams == nil || !ok || len(join.LeftKeys) != 1 || join.LookupValues != nil || join.OneByOne {
 		return
 	}
 	if !p.canBatch(s) || s.Batch != nil || s.Limit != nil || s.Order != nil || len(s.Program.Aggregates) > 0 || keyPaths(s.Access) == nil {
@@ -178,8 +173,8 @@ func (b *scanBatcher) addLookupBatch(join *plan.Join) {
 	all.Program.Filter, all.Program.KeyOrder = s.Program.Filter, s.Program.KeyOrder
 	all.Program.Project = append(s.Program.Sent().Project, s.Program.Project[right.Index])
 	all.Columns = len(all.Program.Project)
-	keys := p.lookUps[at].arrays[0]
-	s.Batch = p.newBatch(s, all, keys, keys)
+	keys := join.LookupParams[0]
+	s.Batch = newBatch(s, all, keys, keys)
 	s.Batch.Sources = []plan.KeySource{{Stage: source, Column: column}}
 }
 
@@ -280,20 +275,18 @@ func (b *scanBatcher) batchFor(s *plan.Scan, key *expr.Param) *plan.ScanBatch {
 	if slices.Contains(outerParamsOf(all), key) {
 		return nil
 	}
-	batch := p.newBatch(s, all, key, r.keys)
+	batch := newBatch(s, all, key, r.keys)
 	batch.Filter = r.filter
-	p.operatorParams = append(p.operatorParams, r.keys)
 	return batch
 }
 
-// newBatch returns the batch in which the scan all replaces s, and registers its pushed-down expression.
-func (p *Planner) newBatch(s, all *plan.Scan, key, keys *expr.Param) *plan.ScanBatch {
+// newBatch returns the batch in which the scan all replaces s.
+func newBatch(s, all *plan.Scan, key, keys *expr.Param) *plan.ScanBatch {
 	batch := &plan.ScanBatch{Key: key, Scan: all, Keys: keys, Order: s.Order}
 	if s.TableOrder != nil {
 		batch.Order = s.TableOrder.Keys
 	}
 	batch.Context = slices.DeleteFunc(outerParamsOf(all), func(param *expr.Param) bool { return param == keys })
-	p.Programs = append(p.Programs, &all.Program)
 	return batch
 }
 

@@ -74,10 +74,8 @@ func (p *subplan) addFilterStage(conds []condition, oneTime bool) error {
 	return nil
 }
 
-// bindLateralParams removes the lateral parameters of right that p can supply, and returns them with their
-// bindings.
-func (p *subplan) bindLateralParams(right *subplan) ([]*expr.Param, []plan.ParamBinding, error) {
-	var params []*expr.Param
+// bindLateralParams removes the lateral parameters of right that p can supply, and returns their bindings.
+func (p *subplan) bindLateralParams(right *subplan) ([]plan.ParamBinding, error) {
 	var bind []plan.ParamBinding
 	var rest []lateralParam
 	for _, w := range right.lateralParams {
@@ -87,27 +85,26 @@ func (p *subplan) bindLateralParams(right *subplan) ([]*expr.Param, []plan.Param
 		}
 		value, err := p.toPositions(w.value.Expr)
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
-		params, bind = append(params, w.param), append(bind, plan.ParamBinding{Value: value})
+		bind = append(bind, plan.ParamBinding{Param: w.param, Value: value})
 	}
 	right.lateralParams = rest
-	return params, bind, nil
+	return bind, nil
 }
 
 // bindConstants binds the lateral parameters whose values use no column of another relation.
 func (p *subplan) bindConstants() {
-	var params []*expr.Param
 	var bind []plan.ParamBinding
 	var rest []lateralParam
 	for _, w := range p.lateralParams {
 		if w.value.relations.empty() {
-			params, bind = append(params, w.param), append(bind, plan.ParamBinding{Value: w.value.Expr})
+			bind = append(bind, plan.ParamBinding{Param: w.param, Value: w.value.Expr})
 		} else {
 			rest = append(rest, w)
 		}
 	}
 	if p.lateralParams = rest; len(bind) > 0 {
-		p.stage = p.planner.withParams(p.stage, params, bind)
+		p.stage = withParams(p.stage, bind)
 	}
 }

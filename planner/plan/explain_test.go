@@ -151,7 +151,7 @@ func TestExplainJoinsAndSubqueries(t *testing.T) {
 				Right:    &SetOperation{Op: Union, All: true, Left: values, Right: &SharedScan{Columns: 1}},
 				LeftKeys: []expr.Expr{column(0, "a")}, RightKeys: []expr.Expr{column(0, "b")}}}}},
 		Subqueries: []Subquery{{Kind: ExistsSubquery, Params: []int{0}, Outer: 1, Stage: &Apply{Kind: AntiJoin, Left: values, Right: values,
-			Bind: []ParamBinding{{Param: 1, Value: column(0, "a")}}}}},
+			Bind: []ParamBinding{{Param: expr.NewParam(1, datum.Int4), Value: column(0, "a")}}}}},
 		Shared: []Stage{&Recursive{Base: values, Step: &WorkingTable{Columns: 1}}},
 	}}
 	want := `WindowAgg

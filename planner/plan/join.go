@@ -42,7 +42,7 @@ type Join struct {
 	// and receives their keys. Parameter LookupParams[i], an element of Plan.OuterParams, is set
 	// to an array of the values of LeftKeys[i]. Rows with a NULL key are omitted. KeyCondition.Paired uses such
 	// arrays to find objects. A lookup join is never a full join.
-	LookupParams []int
+	LookupParams []*expr.Param
 	// LookupValues, if not nil, supplies the parameters in place of LeftKeys. Each parameter is an array of the non-NULL
 	// values of its expression in the batch or, if the expression is itself an array, of their elements. Right must
 	// return at least the rows that match a row of the batch. The join need not have keys.
@@ -98,7 +98,7 @@ type JoinBloomFilter struct {
 // ParamBinding sets a parameter to a value from the current outer row. The parameter is an element of
 // Plan.OuterParams.
 type ParamBinding struct {
-	Param int       // the parameter's index
+	Param *expr.Param
 	Value expr.Expr // refers to the outer row
 }
 

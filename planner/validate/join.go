@@ -9,7 +9,11 @@ import (
 func (c *checker) join(s *plan.Join) row {
 	var left, right row
 	c.binding(filterParams(s.Filter), func() { left = c.stage(s.Left) })
-	c.binding(append(filterParams(s.RightFilter), s.LookupParams...), func() { right = c.stage(s.Right) })
+	bound := filterParams(s.RightFilter)
+	for _, param := range s.LookupParams {
+		bound = append(bound, param.Index)
+	}
+	c.binding(bound, func() { right = c.stage(s.Right) })
 	if s.Fallback != nil {
 		c.sameRow("a lookup and its fallback", right, c.stage(s.Fallback.Stage))
 	}
@@ -40,7 +44,7 @@ func (c *checker) lookupParams(s *plan.Join, left row) {
 		if array, ok := t.Array(); ok && !s.OneByOne && !t.IsArray() {
 			t = array
 		}
-		c.assignment("a lookup join", s.LookupParams[i], t)
+		c.assignment("a lookup join", s.LookupParams[i].Index, t)
 	}
 }
 
@@ -65,8 +69,8 @@ func (c *checker) apply(s *plan.Apply) row {
 	left := c.stage(s.Left)
 	var bound []int
 	for _, b := range s.Bind {
-		c.assignment("a nested loop", b.Param, c.exprs("a nested loop", left, b.Value)[0])
-		bound = append(bound, b.Param)
+		c.assignment("a nested loop", b.Param.Index, c.exprs("a nested loop", left, b.Value)[0])
+		bound = append(bound, b.Param.Index)
 	}
 	var right row
 	c.binding(bound, func() { right = c.stage(s.Right) })

@@ -26,7 +26,7 @@ func project(input plan.Stage, column int, t datum.Type) plan.Stage {
 }
 
 func nestedLoop(left, right plan.Stage, value expr.Expr) plan.Stage {
-	return &plan.Apply{Kind: plan.InnerJoin, Left: left, Right: right, Bind: []plan.ParamBinding{{Param: outer.Index, Value: value}}}
+	return &plan.Apply{Kind: plan.InnerJoin, Left: left, Right: right, Bind: []plan.ParamBinding{{Param: outer, Value: value}}}
 }
 
 func TestPlan(t *testing.T) {

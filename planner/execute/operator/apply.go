@@ -150,12 +150,12 @@ func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) e
 	perRow := len(a.plan.Bind) / max(a.plan.BatchRows, 1)
 	for i, b := range a.plan.Bind[:perRow*len(left)] {
 		env.Row = left[i/perRow]
-		if params[b.Param], err = b.Value.Eval(env); err != nil {
+		if params[b.Param.Index], err = b.Value.Eval(env); err != nil {
 			a.run.releaseValuesTo(made)
 			return a.bindError(b.Value, err)
 		}
 		if _, given := b.Value.(*expr.Column); !given {
-			if err := a.memory.Reserve(ctx, params[b.Param].MemoryBytes()); err != nil {
+			if err := a.memory.Reserve(ctx, params[b.Param.Index].MemoryBytes()); err != nil {
 				return err
 			}
 		}
@@ -173,7 +173,7 @@ func (a *lateralMatcher) openRight(ctx context.Context, left ...[]datum.Datum) e
 // useCache reports whether the cache has supplied the right rows. If it has not, next may collect them.
 func (a *lateralMatcher) useCache(params []datum.Datum) bool {
 	for _, b := range a.plan.Bind {
-		a.args = append(a.args, params[b.Param])
+		a.args = append(a.args, params[b.Param.Index])
 	}
 	values, known := a.cache.find(a.args)
 	clear(a.args)

@@ -210,7 +210,7 @@ func (r *hashJoinRows) lookUp(ctx context.Context, value func(i int) datum.Datum
 	env := r.run.Env
 	defer r.run.useParams(r.run.useParams(slices.Clone(env.Params))) // copy: partitions may still be using the old slice
 	for i, p := range r.plan.LookupParams {
-		env.Params[p] = value(i)
+		env.Params[p.Index] = value(i)
 	}
 	right, err := r.openRight()
 	if err != nil {

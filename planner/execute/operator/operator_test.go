@@ -175,11 +175,11 @@ func TestJoins(t *testing.T) {
 			}
 			if kind != plan.FullJoin {
 				stages["look-up"] = &plan.Join{Kind: kind, Left: l, Right: &plan.Filter{Input: r, Cond: anyOf}, LeftKeys: keys, RightKeys: keys,
-					Cond: cond, LookupParams: []int{0}}
+					Cond: cond, LookupParams: []*expr.Param{expr.NewParam(0, datum.Int4Array)}}
 				order := []command.SortKey{{Column: 0}}
 				stages["merge"] = &plan.Join{Kind: kind, Left: &plan.Sort{Input: l, Order: order}, Right: &plan.Sort{Input: r, Order: order},
 					LeftKeys: keys, RightKeys: keys, Cond: cond, Sorted: true}
-				stages["apply"] = &plan.Apply{Kind: kind, Left: l, Cond: cond, Bind: []plan.ParamBinding{{Param: 1, Value: column(0)}},
+				stages["apply"] = &plan.Apply{Kind: kind, Left: l, Cond: cond, Bind: []plan.ParamBinding{{Param: expr.NewParam(1, datum.Int4), Value: column(0)}},
 					Right: &plan.Filter{Input: r, Cond: operate("=", column(0), param(1, datum.Int4))}}
 			}
 			for how, s := range stages {
