@@ -203,7 +203,7 @@ imports:
 	$(GO) test -count=1 ./tests/imports
 
 postgres:
-	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/bind ./planner/pgcatalog ./tests/sql/pgcompare ./tests/sql/compositions ./tests/sql/definitions ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
+	$(RUN) -tags integration ./internal/sql/textsearch/analyzer ./planner/semantics/bind ./planner/sysviews/pgcatalog ./tests/sql/pgcompare ./tests/sql/compositions ./tests/sql/definitions ./tests/sql/isolation ./tests/sql/protocol ./tests/docexamples ./tests/lib/tpch ./tests/sql/plans ./tests/cluster/publications
 
 drivers applications:
 	$(RUN) -tags integration ./tests/sql/$@
@@ -232,7 +232,7 @@ notices:
 	GO='$(GO)' tests/notices/generate > THIRD_PARTY_NOTICES
 
 # Builds the archives, the Debian packages, the bills of materials and their checksums into dist. It needs no tag, and publishes nothing.
-VERSION = $(shell sed -n 's/^const release = "\(.*\)"/\1/p' server/version/version.go)
+VERSION = $(shell sed -n 's/^const release = "\(.*\)"/\1/p' server/node/version/version.go)
 release:
 	.ci/install goreleaser
 	. .ci/env && VERSION=$(VERSION) goreleaser release --snapshot --clean --parallelism 1 --timeout 2h
@@ -289,7 +289,7 @@ tenants:
 # Each fuzz target of FUZZPACKAGES whose name matches FUZZ runs for FUZZTIME, in processes that cannot get
 # more than FUZZMEMORY bytes: an input that takes more is a finding. The default is what strangers can reach, and the log.
 # Go's fuzzer sometimes reports the end of FUZZTIME as the failure "context deadline exceeded", without a source line or an input.
-FUZZPACKAGES ?= ./pgwire ./planner/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation ./planner/execute/changelist ./internal/sql/extension/bundled
+FUZZPACKAGES ?= ./pgwire ./planner/operations/publication ./tests/sql/protocol ./internal/transport ./internal/replication ./internal/lib/wire ./internal/command ./partitions/rpc ./partitions/service ./partitions/state ./oracle ./oracle/state ./internal/backup ./planner/execute/delegation ./planner/execute/changelist ./internal/sql/extension/bundled
 FUZZ ?= Fuzz
 FUZZTIME ?= 1m
 FUZZMEMORY ?= 1073741824

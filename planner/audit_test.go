@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/sqllog"
+	"github.com/ssmr/ssmr/planner/session/sqllog"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

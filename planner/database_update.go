@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/session/portals"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // alterDatabases completes an UPDATE of pg_database, by running ALTER DATABASE for each row of its execution.

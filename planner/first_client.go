@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/define"
 )
 
 // awaitsFirstClient reports whether a cluster is still unused. The first login gives the bootstrap role a new version. Releases

@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/jobs"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/operations/jobs"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

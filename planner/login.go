@@ -12,9 +12,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/counters"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/session/settings"
+	"github.com/ssmr/ssmr/planner/sysviews/counters"
 )
 
 // Open starts a session.

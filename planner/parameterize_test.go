@@ -10,8 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/effort"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/planning"
+	"github.com/ssmr/ssmr/planner/session/planning"
+	"github.com/ssmr/ssmr/planner/syntax/dialect/lexer"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

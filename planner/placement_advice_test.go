@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/admin"
+	"github.com/ssmr/ssmr/planner/operations/admin"
 )
 
 // newAdvisedDatabase runs a script in a schema of its own, and discards its samples.

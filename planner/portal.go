@@ -7,12 +7,12 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/portals"
-	"github.com/ssmr/ssmr/planner/prepared"
-	"github.com/ssmr/ssmr/planner/sqllog"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/session/portals"
+	"github.com/ssmr/ssmr/planner/session/prepared"
+	"github.com/ssmr/ssmr/planner/session/sqllog"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // portal is a portals.Portal together with its execution. It implements portals.Run.

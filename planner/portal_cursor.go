@@ -6,13 +6,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/ast"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/portals"
-	"github.com/ssmr/ssmr/planner/prepared"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/session/portals"
+	"github.com/ssmr/ssmr/planner/session/prepared"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // declare executes DECLARE. It creates a portal and starts its query immediately, so the cursor shows the state

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/bind"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/calls"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/routines/calls"
 )
 
 // A loop over a query reads ahead as PostgreSQL's does, so it sees the same versions of the rows that its body changes. As in

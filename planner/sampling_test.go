@@ -17,7 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

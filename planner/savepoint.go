@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
 )
 
 // releaseSavepoint executes RELEASE. Changes made since the savepoint become part of the enclosing savepoint or

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/session/settings"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

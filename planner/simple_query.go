@@ -7,11 +7,11 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/prepared"
-	"github.com/ssmr/ssmr/planner/publication"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/operations/publication"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/session/prepared"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
+	"github.com/ssmr/ssmr/planner/syntax/dialect/lexer"
 )
 
 // Split splits a simple query into statements. If there are several, it parses all of them first, so that a syntax

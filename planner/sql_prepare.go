@@ -7,13 +7,13 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/portals"
-	"github.com/ssmr/ssmr/planner/prepared"
-	"github.com/ssmr/ssmr/planner/sessionenv"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/session/portals"
+	"github.com/ssmr/ssmr/planner/session/prepared"
+	"github.com/ssmr/ssmr/planner/session/sessionenv"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
 // prepare executes the SQL statement PREPARE.

@@ -14,8 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/sqllog"
-	"github.com/ssmr/ssmr/planner/usage"
+	"github.com/ssmr/ssmr/planner/session/sqllog"
+	"github.com/ssmr/ssmr/planner/sysviews/usage"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/observe/workload"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute"
-	"github.com/ssmr/ssmr/planner/usage"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+	"github.com/ssmr/ssmr/planner/sysviews/counters"
+	"github.com/ssmr/ssmr/planner/sysviews/usage"
 )
 
 // recordUsage adds a successful statement to the statistics in ssmr.statements. EXECUTE is counted as the prepared

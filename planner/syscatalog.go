@@ -11,13 +11,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/deparse"
-	"github.com/ssmr/ssmr/planner/dialect"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/privileges"
-	"github.com/ssmr/ssmr/planner/sessionenv"
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/deparse"
+	"github.com/ssmr/ssmr/planner/session/sessionenv"
+	"github.com/ssmr/ssmr/planner/session/settings"
+	"github.com/ssmr/ssmr/planner/syntax/dialect"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
+	"github.com/ssmr/ssmr/planner/sysviews/privileges"
 )
 
 // newCatalogSource returns the source from which pg_catalog is computed for this session. The search path must be up

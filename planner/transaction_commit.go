@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
 )
 
 // commit commits the transaction, replaying it after a conflict if possible. The transaction is over in any case. After

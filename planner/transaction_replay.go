@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/resource/retry"
-	"github.com/ssmr/ssmr/planner/txnblock"
+	"github.com/ssmr/ssmr/planner/session/txnblock"
 )
 
 // A transaction that hits a conflict is replayed, because applications written for PostgreSQL do not expect error

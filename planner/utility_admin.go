@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/admin"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/portals"
+	"github.com/ssmr/ssmr/planner/operations/admin"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/session/portals"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+	"github.com/ssmr/ssmr/planner/syntax/dialect/lexer"
 )
 
 // admin returns the executor of the session's administrative statements.

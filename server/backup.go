@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/partitions/state/schema"
-	"github.com/ssmr/ssmr/planner/backups"
-	"github.com/ssmr/ssmr/planner/jobs"
-	"github.com/ssmr/ssmr/server/autobackup"
-	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/planner/operations/backups"
+	"github.com/ssmr/ssmr/planner/operations/jobs"
+	"github.com/ssmr/ssmr/server/durability/autobackup"
+	"github.com/ssmr/ssmr/server/durability/datadir"
 )
 
 // recordBackupTimeout limits the wait for the oracle at the end of a backup.

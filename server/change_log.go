@@ -10,12 +10,12 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle"
-	"github.com/ssmr/ssmr/server/datadir"
-	"github.com/ssmr/ssmr/server/limits"
-	"github.com/ssmr/ssmr/server/locks"
-	"github.com/ssmr/ssmr/server/membership"
-	"github.com/ssmr/ssmr/server/metrics"
-	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/server/cluster/membership"
+	"github.com/ssmr/ssmr/server/durability/datadir"
+	"github.com/ssmr/ssmr/server/node/limits"
+	"github.com/ssmr/ssmr/server/node/locks"
+	"github.com/ssmr/ssmr/server/node/rpc"
+	"github.com/ssmr/ssmr/server/observe/metrics"
 )
 
 // oracleConfig returns the configuration of the oracle's service, and starts to report this node's free space.

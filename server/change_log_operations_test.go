@@ -19,8 +19,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
 	"github.com/ssmr/ssmr/server"
-	"github.com/ssmr/ssmr/server/recovery"
-	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/server/node/rpc"
+	"github.com/ssmr/ssmr/server/ssmr-server/recovery"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/planner/execute/move"
-	"github.com/ssmr/ssmr/server/diskspace"
+	"github.com/ssmr/ssmr/server/durability/diskspace"
 )
 
 // A store keeps up to six write-ahead logs of the size of a memtable, so a memtable is at most this fraction of a small disk.

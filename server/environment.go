@@ -7,8 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
-	"github.com/ssmr/ssmr/server/clocksync"
-	"github.com/ssmr/ssmr/server/diskspace"
+	"github.com/ssmr/ssmr/server/cluster/clocksync"
+	"github.com/ssmr/ssmr/server/durability/diskspace"
 )
 
 // Environment replaces the operating system's network, disk and clocks, and lets a test stop the node at chosen steps. The

@@ -4,8 +4,8 @@ import (
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/changelog"
 	"github.com/ssmr/ssmr/partitions"
-	"github.com/ssmr/ssmr/server/clusterview"
-	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/server/cluster/clusterview"
+	"github.com/ssmr/ssmr/server/node/rpc"
 )
 
 // These methods serve the tests of package server_test. They cannot be in this package, because testcluster imports it.

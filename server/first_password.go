@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/textfile"
 	"github.com/ssmr/ssmr/internal/security/auth"
-	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/durability/datadir"
 )
 
 // passwordRetryInterval is the pause between attempts to set the first password.

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/pgwire"
 	"github.com/ssmr/ssmr/planner"
-	"github.com/ssmr/ssmr/server/membership"
+	"github.com/ssmr/ssmr/server/cluster/membership"
 )
 
 // Leftovers describes the transactions, locks, snapshots and temporary schemas on this node. In a cluster that has no sessions and

@@ -11,9 +11,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/server/datadir"
-	"github.com/ssmr/ssmr/server/formation"
-	"github.com/ssmr/ssmr/server/health"
+	"github.com/ssmr/ssmr/server/cluster/formation"
+	"github.com/ssmr/ssmr/server/durability/datadir"
+	"github.com/ssmr/ssmr/server/observe/health"
 )
 
 // lifecycle holds a node's first fatal error, and the work that undoes its start.

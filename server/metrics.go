@@ -7,13 +7,13 @@ import (
 
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
-	"github.com/ssmr/ssmr/planner/status"
-	"github.com/ssmr/ssmr/server/console"
-	"github.com/ssmr/ssmr/server/diskspace"
-	"github.com/ssmr/ssmr/server/health"
-	"github.com/ssmr/ssmr/server/limits"
-	"github.com/ssmr/ssmr/server/metrics"
-	"github.com/ssmr/ssmr/server/version"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
+	"github.com/ssmr/ssmr/server/durability/diskspace"
+	"github.com/ssmr/ssmr/server/node/limits"
+	"github.com/ssmr/ssmr/server/node/version"
+	"github.com/ssmr/ssmr/server/observe/console"
+	"github.com/ssmr/ssmr/server/observe/health"
+	"github.com/ssmr/ssmr/server/observe/metrics"
 )
 
 // addMetrics makes each scrape call read, until the node begins to close the components that have started so far.

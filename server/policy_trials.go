@@ -7,9 +7,9 @@ import (
 	"github.com/ssmr/ssmr/oracle"
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/server/registry"
-	"github.com/ssmr/ssmr/server/trial"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/server/placement/registry"
+	"github.com/ssmr/ssmr/server/placement/trial"
 )
 
 // policyTrials connects package trial to the placement policies and the executor.

@@ -12,7 +12,7 @@ import (
 	oraclestate "github.com/ssmr/ssmr/oracle/state"
 	"github.com/ssmr/ssmr/partitions"
 	"github.com/ssmr/ssmr/partitions/service"
-	"github.com/ssmr/ssmr/server/replicas"
+	"github.com/ssmr/ssmr/server/placement/replicas"
 )
 
 // replicaServices connects the node's replicas to the oracle's and the partitions' services. It implements

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
-	"github.com/ssmr/ssmr/planner/publication"
-	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/planner/operations/publication"
+	"github.com/ssmr/ssmr/server/node/rpc"
 )
 
 // newReplication connects replication slots to the change log, the partitions and the other nodes.

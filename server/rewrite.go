@@ -4,7 +4,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/oracle"
-	"github.com/ssmr/ssmr/planner/rewrite"
+	"github.com/ssmr/ssmr/planner/operations/rewrite"
 )
 
 // newRewriteEngine connects online rewrites to the oracle, the partitions and the change log.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/durability/datadir"
 )
 
 // failureGrace limits the shutdown of a node that has failed.

@@ -16,14 +16,14 @@ import (
 	"github.com/ssmr/ssmr/partitions/client"
 	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/partitions/state"
-	"github.com/ssmr/ssmr/server/checksums"
-	"github.com/ssmr/ssmr/server/clocksync"
-	"github.com/ssmr/ssmr/server/clusterview"
-	"github.com/ssmr/ssmr/server/datadir"
-	"github.com/ssmr/ssmr/server/formation"
-	"github.com/ssmr/ssmr/server/limits"
-	"github.com/ssmr/ssmr/server/monitor"
-	"github.com/ssmr/ssmr/server/replicas"
+	"github.com/ssmr/ssmr/server/cluster/clocksync"
+	"github.com/ssmr/ssmr/server/cluster/clusterview"
+	"github.com/ssmr/ssmr/server/cluster/formation"
+	"github.com/ssmr/ssmr/server/durability/checksums"
+	"github.com/ssmr/ssmr/server/durability/datadir"
+	"github.com/ssmr/ssmr/server/node/limits"
+	"github.com/ssmr/ssmr/server/observe/monitor"
+	"github.com/ssmr/ssmr/server/placement/replicas"
 )
 
 // openHost creates the host of the node's Raft groups, which has no replicas yet.

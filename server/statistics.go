@@ -6,9 +6,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/planner/counters"
-	"github.com/ssmr/ssmr/planner/statistics"
-	"github.com/ssmr/ssmr/server/rpc"
+	"github.com/ssmr/ssmr/planner/plans/statistics"
+	"github.com/ssmr/ssmr/planner/sysviews/counters"
+	"github.com/ssmr/ssmr/server/node/rpc"
 )
 
 // statisticsSweepInterval is the time between two searches for the counters of dropped objects.

@@ -7,7 +7,7 @@ import (
 )
 
 // Division is the PARTITION BY clause of a divided table, which PostgreSQL calls a partitioned table. Such a table is stored
-// like any other, but all of its rows are in its subtables. See planner/subtable/DESIGN.md.
+// like any other, but all of its rows are in its subtables. See planner/semantics/subtable/DESIGN.md.
 type Division struct {
 	Strategy DivisionStrategy `json:"strategy"`
 	// Keys is the dividing key. Only Column, Value and Type are set.

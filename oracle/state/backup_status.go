@@ -9,7 +9,7 @@ import (
 )
 
 // BackupStatus is the record through which the nodes agree on who runs a scheduled backup. The oracle only stores
-// it; package server/autobackup interprets it. Times are in Unix microseconds, and 0 means never.
+// it; package server/durability/autobackup interprets it. Times are in Unix microseconds, and 0 means never.
 type BackupStatus struct {
 	// Version counts the changes of the record.
 	Version uint64 `json:"version"`

@@ -17,7 +17,7 @@ const (
 )
 
 // Offline changes the oracle's state outside its log, after the log has lost its newest entries. See package
-// server/recovery. The oracle must have no other replica.
+// server/ssmr-server/recovery. The oracle must have no other replica.
 type Offline struct {
 	*Machine
 	entry replication.Entry

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// Offline changes the state of a partition outside its log. Package server/recovery uses it to make partitions agree
+// Offline changes the state of a partition outside its log. Package server/ssmr-server/recovery uses it to make partitions agree
 // after their Raft groups have lost different numbers of log entries. The partition must have no other replica.
 type Offline struct {
 	m     *Machine

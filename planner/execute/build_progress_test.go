@@ -13,8 +13,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/internal/testhooks/poll"
-	"github.com/ssmr/ssmr/planner/jobs"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/operations/jobs"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
 
 type noSessions struct{ jobs.Sessions }

@@ -15,9 +15,9 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/statistics"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/statistics"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // Dependencies are the services that the executor calls. All must be safe for concurrent use, and every method that

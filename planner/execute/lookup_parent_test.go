@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // withFollowers is withTenants with two followers. Each project p has the tasks 10p+1 and 10p+2, and each task has one

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // withSpillingQueues runs a test in which the queues of statements keep almost nothing in memory.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
 // TestRepeatedScanAdaptsToResultSize reuses one plan while its table grows. The way a scan queries the partitions depends on the size of

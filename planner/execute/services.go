@@ -13,10 +13,10 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/statistics"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/statistics"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // This file has the entry points for work that is not the execution of a plan.

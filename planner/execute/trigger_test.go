@@ -10,14 +10,14 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
-	"github.com/ssmr/ssmr/planner/bind"
-	"github.com/ssmr/ssmr/planner/define"
-	"github.com/ssmr/ssmr/planner/dialect"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/plancache"
-	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/plancache"
+	"github.com/ssmr/ssmr/planner/routines/routine"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
 // triggerFixture plays the session for statements with triggers. It implements trigger functions in Go, and logs their

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/internal/backup"
-	"github.com/ssmr/ssmr/planner/backups"
+	"github.com/ssmr/ssmr/planner/operations/backups"
 )
 
 // printArchives prints the windows and gaps of each archive, and up to limit of its schema changes.

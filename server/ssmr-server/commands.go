@@ -14,9 +14,9 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/server/formation"
-	"github.com/ssmr/ssmr/server/recovery"
-	"github.com/ssmr/ssmr/server/version"
+	"github.com/ssmr/ssmr/server/cluster/formation"
+	"github.com/ssmr/ssmr/server/node/version"
+	"github.com/ssmr/ssmr/server/ssmr-server/recovery"
 )
 
 // newRootCommand returns the command tree. environ is the environment that settings are read from.

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/server/demo"
+	"github.com/ssmr/ssmr/server/ssmr-server/demo"
 )
 
 const maxDemoRate = 100_000

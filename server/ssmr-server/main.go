@@ -20,9 +20,9 @@ import (
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/server"
-	"github.com/ssmr/ssmr/server/clocksync"
-	"github.com/ssmr/ssmr/server/datadir"
-	"github.com/ssmr/ssmr/server/limits"
+	"github.com/ssmr/ssmr/server/cluster/clocksync"
+	"github.com/ssmr/ssmr/server/durability/datadir"
+	"github.com/ssmr/ssmr/server/node/limits"
 )
 
 // Exit codes other than 0.

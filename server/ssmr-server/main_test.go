@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/server/version"
+	"github.com/ssmr/ssmr/server/node/version"
 )
 
 // outcome holds the exit code, the output and the created files of one invocation.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ssmr/ssmr/server/migrate"
+	"github.com/ssmr/ssmr/server/ssmr-server/migrate"
 )
 
 func newMigrateCommand(environ []string) *cobra.Command {

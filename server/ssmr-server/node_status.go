@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/server/allocator"
+	"github.com/ssmr/ssmr/server/placement/allocator"
 )
 
 // statusQuery reads only views that are available without a majority.

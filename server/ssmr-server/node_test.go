@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ssmr/ssmr/server/allocator"
+	"github.com/ssmr/ssmr/server/placement/allocator"
 )
 
 // drainingCluster returns a cluster whose only Raft group is on n1, n2 and n3. n1 is draining, and n2 leads.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ssmr/ssmr/configs"
-	"github.com/ssmr/ssmr/server/recovery"
+	"github.com/ssmr/ssmr/server/ssmr-server/recovery"
 )
 
 func newRecoverCommand(environ []string) *cobra.Command {

@@ -19,7 +19,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/server"
-	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/durability/datadir"
 )
 
 // oldestVersion is the oldest format version that release 0.1.0 can upgrade.

@@ -19,7 +19,7 @@ func (n *node) patchClock() {
 
 // setClockOffset skews the node's wall clock by offset, truncated to whole seconds.
 func (n *node) setClockOffset(offset time.Duration) {
-	if n.isVirtual() { // only server/clocksync can see another time
+	if n.isVirtual() { // only server/cluster/clocksync can see another time
 		n.SetSkew(offset, 0)
 		return
 	}

@@ -22,7 +22,7 @@
 // identifies the calling node from the connection's handshake, so each direction between two nodes can be cut or
 // delayed separately. Disk failures are injected by a file system layer under Pebble (internal/storage), which
 // exists only in binaries built with the tag fault. Clock jumps patch the process's private copy of the kernel's
-// vDSO, so they need no support in the binary. The failure skew uses a hook in server/clocksync instead.
+// vDSO, so they need no support in the binary. The failure skew uses a hook in server/cluster/clocksync instead.
 //
 // # Outcomes
 //

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/session/settings"
 )
 
 const pagePath = "docs/reference/imitations.md"
@@ -32,12 +32,12 @@ var onlyValue = regexp.MustCompile(`Name: "(\w+)".*onlyValue:`)
 
 // A parameter counts as ignored unless the code of sessions or expressions names it.
 func TestIgnoredSettingsAreListed(t *testing.T) {
-	constants, used := parse(t, "planner/settings/*.go", "planner/plan/*.go", "internal/catalog/*.go"), make(map[string]bool)
-	for _, e := range find[ast.Expr](parse(t, "planner/*.go", "planner/session*/*.go", "planner/txnblock/*.go", "planner/publication/session.go",
-		"planner/bind/*.go", "internal/sql/expr/*.go", "internal/sql/expr/*/*.go").all()...) {
+	constants, used := parse(t, "planner/session/settings/*.go", "planner/plans/plan/*.go", "internal/catalog/*.go"), make(map[string]bool)
+	for _, e := range find[ast.Expr](parse(t, "planner/*.go", "planner/session/session*/*.go", "planner/session/txnblock/*.go", "planner/operations/publication/session.go",
+		"planner/semantics/bind/*.go", "internal/sql/expr/*.go", "internal/sql/expr/*/*.go").all()...) {
 		used[constants.text(e)] = true
 	}
-	for _, match := range onlyValue.FindAllStringSubmatch(readFile(t, "planner/settings/setting.go"), -1) {
+	for _, match := range onlyValue.FindAllStringSubmatch(readFile(t, "planner/session/settings/setting.go"), -1) {
 		used[match[1]] = true
 	}
 	used["client_encoding"] = true                                                        // it rejects the encodings that need a conversion
@@ -60,7 +60,7 @@ func TestIgnoredSettingsAreListed(t *testing.T) {
 }
 
 func TestIgnoredStorageParametersAreListed(t *testing.T) {
-	code, names := parse(t, "planner/define/*.go", "planner/dialect/*.go"), append(listed(t, "Ignored clauses"), "scope")
+	code, names := parse(t, "planner/semantics/define/*.go", "planner/syntax/dialect/*.go"), append(listed(t, "Ignored clauses"), "scope")
 	for _, function := range []string{"isIgnoredStorageOption", "checkIndexOptions"} {
 		for _, e := range find[*ast.CaseClause](code[function][0])[0].List {
 			if name := code.text(e); !slices.Contains(names, name) {
@@ -110,7 +110,7 @@ func TestFunctionsAreClassified(t *testing.T) {
 			note(name, isConstant)
 		}
 	}
-	code = parse(t, "planner/pgcatalog/*.go")
+	code = parse(t, "planner/sysviews/pgcatalog/*.go")
 	for _, entry := range find[*ast.KeyValueExpr](code["catalogFunctions"][0]) {
 		note(code.text(entry.Key), code.returnsConstant(entry.Value))
 	}

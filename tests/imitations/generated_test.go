@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/settings"
+	"github.com/ssmr/ssmr/planner/session/settings"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the end of "+pagePath)
@@ -43,7 +43,7 @@ func constantSettings(t *testing.T) string {
 }
 
 func constantColumns(t *testing.T) string {
-	code, generators := parse(t, "planner/pgcatalog/*.go"), make(map[string]ast.Expr)
+	code, generators := parse(t, "planner/sysviews/pgcatalog/*.go"), make(map[string]ast.Expr)
 	for _, entry := range find[*ast.KeyValueExpr](code["rowGenerators"][0]) {
 		generators[code.text(entry.Key)] = entry.Value
 	}
@@ -52,7 +52,7 @@ func constantColumns(t *testing.T) string {
 	section := "\n## Constant columns\n\nAn unset column is NULL if it is nullable, and otherwise 0, false or empty. " +
 		"Many of these columns are constant in PostgreSQL too.\n\n| Relation | Unset or zero | Other constants |\n|---|---|---|\n"
 	var empty []string
-	for lines := range slices.Chunk(strings.Split(strings.TrimSpace(readFile(t, "planner/pgcatalog/relations.txt")), "\n"), 2) {
+	for lines := range slices.Chunk(strings.Split(strings.TrimSpace(readFile(t, "planner/sysviews/pgcatalog/relations.txt")), "\n"), 2) {
 		qualified := strings.Fields(lines[0])[0]
 		name, generator := strings.TrimPrefix(qualified, "pg_catalog."), generators[qualified]
 		if generator == nil || strings.HasSuffix(name, "()") || types.ExprString(generator) == "onlyBuiltin" {
@@ -63,7 +63,7 @@ func constantColumns(t *testing.T) string {
 			continue
 		}
 		uses := code.columnUses(generator)
-		builtin, _ := os.ReadFile(root + "planner/pgcatalog/builtin/" + strings.TrimPrefix(name, "information_schema.") + ".tsv")
+		builtin, _ := os.ReadFile(root + "planner/sysviews/pgcatalog/builtin/" + strings.TrimPrefix(name, "information_schema.") + ".tsv")
 		header, _, _ := strings.Cut(string(builtin), "\n")
 		uses.mention(header, 1)
 		var unset, fixed []string

@@ -20,7 +20,7 @@ var owners = map[string][]string{
 	"github.com/klauspost/compress":       {"internal/replication", "internal/backup"},
 	"filippo.io/age":                      {"internal/backup"},
 	"github.com/minio/minio-go/v7":        {"internal/backup/s3"},
-	"vitess.io/vitess":                    {"planner/dialect/vitess"},
+	"vitess.io/vitess":                    {"planner/syntax/dialect/vitess"},
 	"github.com/blevesearch/snowballstem": {"internal/sql/textsearch/analyzer"},
 	"github.com/blevesearch/bleve/v2":     {"internal/sql/textsearch/analyzer"},
 	"github.com/kljensen/snowball":        {"internal/sql/textsearch/analyzer"},
@@ -28,10 +28,10 @@ var owners = map[string][]string{
 	"github.com/spf13/pflag":              {"configs", "server/ssmr-server"},
 	"github.com/spf13/cobra":              {"server/ssmr-server"},
 	"github.com/jackc/pgproto3/v2":        {"pgwire"},
-	"github.com/jackc/pglogrepl":          {"server/migrate", "tests/bench", "tests/fault"},
+	"github.com/jackc/pglogrepl":          {"server/ssmr-server/migrate", "tests/bench", "tests/fault"},
 	"github.com/xdg-go/scram":             {"internal/security/auth"},
 	"github.com/hashicorp/go-plugin":      {"plugins"},
-	"github.com/prometheus/client_golang": {"server/metrics"},
+	"github.com/prometheus/client_golang": {"server/observe/metrics"},
 }
 
 // siblings are the components that must not import each other. Package server wires them together.

@@ -50,9 +50,17 @@ var layers = map[string][][]string{
 	"planner/execute/txn": {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
 }
 
-// subdirectory returns the first element of path below root.
+// parents lists the directories that group packages by their role. They are not layers.
+var parents = []string{
+	"planner/syntax", "planner/semantics", "planner/plans", "planner/routines", "planner/session", "planner/sysviews", "planner/operations",
+}
+
+// subdirectory returns the first element of path below root and its parents.
 func subdirectory(root, path string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(path, root), "/"), "/")
+	name, rest, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(path, root), "/"), "/")
+	if slices.Contains(parents, root+"/"+name) {
+		name, _, _ = strings.Cut(rest, "/")
+	}
 	return name
 }
 

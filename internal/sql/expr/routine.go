@@ -24,7 +24,7 @@ type RoutineCall struct {
 	Collation  Collation // of the arguments; the variables of the function inherit it
 	// Columns describes the result if it is a record whose fields the caller knows. It is not encoded.
 	Columns *datum.RowType
-	// Domains holds the domains of polymorphic and record arguments and results, as package planner/checked encodes them.
+	// Domains holds the domains of polymorphic and record arguments and results, as package planner/semantics/checked encodes them.
 	// It is empty in a stored expression.
 	Domains string
 	// Omitted is the number of trailing Args that are defaults, and Variadic means that the last of Args is the array

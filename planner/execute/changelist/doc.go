@@ -1,6 +1,6 @@
 // Package changelist defines a transaction's change list: every change of its published tables, in order, with the publications
 // at the time of each write. The transaction commits the list with its rows, and replication streams send it. See
-// ../../publication/DESIGN.md.
+// ../../operations/publication/DESIGN.md.
 //
 // Publications describes how one catalog publishes a table:
 //

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/subtable"
+	"github.com/ssmr/ssmr/planner/semantics/subtable"
 )
 
 // Keeps reports whether c is an update after which the given columns have the same bytes as before.

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/scans"
-	"github.com/ssmr/ssmr/planner/subtable"
+	"github.com/ssmr/ssmr/planner/semantics/subtable"
 )
 
 // lockRoutedParents is lockParents for a divided parent table. A key without a subtable is looked up in the divided table itself,

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // Locks on schemas order the changes that could not both commit, because the tables of a schema must agree on its placement. See

@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // conflictArbiter is a unique index that ON CONFLICT uses to detect conflicts.

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // PostgreSQL inserts rows one by one. An INSERT in a transaction gets the same results and the same waits from passes, each of

@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // modifyRows executes an UPDATE or DELETE of the rows that a query returns. It runs in a transaction, which detects

@@ -17,8 +17,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/subtable"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/subtable"
 )
 
 // executeRouted executes an INSERT into a divided table.

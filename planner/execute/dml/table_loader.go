@@ -16,7 +16,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/spilled"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 const (

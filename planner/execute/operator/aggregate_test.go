@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // TestGroupingSets checks that each input row or partial aggregate state contributes to every grouping set, and

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // hashSpiller writes rows to disk when their keys no longer fit into an operator's hash table. It splits them into

@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // spilledProbe supplies the left rows of a hash join whose right side does not fit into work_mem. Both sides are

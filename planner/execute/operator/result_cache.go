@@ -2,7 +2,7 @@ package operator
 
 import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/rule"
+	"github.com/ssmr/ssmr/planner/plans/rule"
 )
 
 // resultCache memoizes the results of a deterministic correlated subquery or LATERAL item by its arguments, since many outer rows

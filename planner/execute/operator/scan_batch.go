@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/rule"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/rule"
 )
 
 // The first batch of a correlated scan is small, because a LIMIT or a condition may leave most of its keys unused. The

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/rule"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/rule"
 )
 
 // subqueryState is the state of one subquery during an execution.

@@ -1,7 +1,7 @@
 package operator
 
 import (
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // lookahead is the part of a window partition after the current row that the window's functions may read.

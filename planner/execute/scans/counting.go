@@ -2,9 +2,9 @@ package scans
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/planner/counters"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/sysviews/counters"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
 
 // CountScan counts the access path that EXPLAIN shows for a, and returns the counter for the rows that it examines.

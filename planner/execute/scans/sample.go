@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/statistics"
+	"github.com/ssmr/ssmr/planner/plans/statistics"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // rekeyWatch lets a READ COMMITTED cursor find the rows whose primary key has changed before it could lock them. Such a row

@@ -2,7 +2,7 @@ package stmt
 
 import (
 	"github.com/ssmr/ssmr/planner/execute/recording"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // BeginRecording starts recording the statement if it reads or writes rows and its transaction is sampled or traced.

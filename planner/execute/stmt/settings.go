@@ -13,15 +13,15 @@ import (
 	"github.com/ssmr/ssmr/internal/resource/timeslice"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
-	"github.com/ssmr/ssmr/planner/counters"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/routine"
-	"github.com/ssmr/ssmr/planner/rule"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/plans/rule"
+	"github.com/ssmr/ssmr/planner/routines/routine"
+	"github.com/ssmr/ssmr/planner/sysviews/counters"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // Settings are the session settings that a statement depends on. They must not change while it runs.

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // Locks records the locks of this node's transactions and the claims received from all nodes. The zero value is ready to

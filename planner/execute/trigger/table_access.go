@@ -5,7 +5,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/routines/routine"
 )
 
 // SeesEarlierRows reports whether a BEFORE ROW trigger may observe the rows that the statement has written so far. If

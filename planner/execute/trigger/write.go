@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/queue"
-	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/routines/routine"
 )
 
 // Write holds the triggers that apply to one INSERT, UPDATE, DELETE or TRUNCATE of a table. A nil Write has no triggers.

@@ -11,11 +11,11 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/changelist"
 	"github.com/ssmr/ssmr/planner/execute/queue"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
-	"github.com/ssmr/ssmr/planner/plan"
+	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // ChangeList collects every change of the transaction's published tables, for replication streams. A write calls Track before it
-// starts. If the result is true, it must pass all its changes to Add. See "Change lists" in ../../publication/DESIGN.md.
+// starts. If the result is true, it must pass all its changes to Add. See "Change lists" in ../../operations/publication/DESIGN.md.
 type ChangeList struct {
 	mgr      *Manager
 	opts     *Options

@@ -14,7 +14,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // Dependencies are the services that transactions call. execute.Dependencies describes them.

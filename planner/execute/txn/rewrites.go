@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/subtable"
+	"github.com/ssmr/ssmr/planner/semantics/subtable"
 )
 
 // A table rewrite increments catalog.Table.Rewrites, which makes replication streams omit the transaction's changes of that table.

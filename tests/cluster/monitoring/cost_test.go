@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/ssmr/ssmr/planner/usage"
+	"github.com/ssmr/ssmr/planner/sysviews/usage"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 

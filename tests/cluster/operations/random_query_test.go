@@ -8,7 +8,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
 
 // subquery reports whether the statement may have another subquery, and if so counts it against the limit.

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/server/adapters"
+	"github.com/ssmr/ssmr/server/node/adapters"
 )
 
 // Hook lets a test intervene in a call. It runs before the steps "lookup", "locate", "confirm", "assign",

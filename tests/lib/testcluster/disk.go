@@ -14,7 +14,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/storage/storagetest"
-	"github.com/ssmr/ssmr/server/diskspace"
+	"github.com/ssmr/ssmr/server/durability/diskspace"
 )
 
 // syncTime is the duration of a sync on a healthy disk.

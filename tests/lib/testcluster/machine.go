@@ -11,7 +11,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
-	"github.com/ssmr/ssmr/server/clocksync"
+	"github.com/ssmr/ssmr/server/cluster/clocksync"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 

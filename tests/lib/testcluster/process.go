@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/internal/testhooks/memnet"
 	"github.com/ssmr/ssmr/server"
-	"github.com/ssmr/ssmr/server/datadir"
+	"github.com/ssmr/ssmr/server/durability/datadir"
 )
 
 // processState says what a process can do. A process never returns from crashing or dead to an earlier state.

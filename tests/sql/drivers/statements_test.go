@@ -18,7 +18,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-var statementsFile = flag.String("statements", "../../../planner/dialect/testdata/drivers.sql", "file of statements captured from clients, each preceded by a line of dashes")
+var statementsFile = flag.String("statements", "../../../planner/syntax/dialect/testdata/drivers.sql", "file of statements captured from clients, each preceded by a line of dashes")
 
 // TestClientStatements sends statements captured from drivers, tools and benchmarks, both as simple queries and as
 // statements to prepare. An unsupported statement must be rejected with a specific SQLSTATE. No statement may cause

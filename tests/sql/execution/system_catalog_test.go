@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ssmr/ssmr/planner/pgcatalog"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )
 

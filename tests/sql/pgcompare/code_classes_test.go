@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/planner/ast"
-	"github.com/ssmr/ssmr/planner/dialect"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
 // uncrossedStatements lists the statements and ALTER TABLE actions that codeOperations lacks, by reason.
@@ -86,7 +86,7 @@ func crossedStatements(t *testing.T) map[string]bool {
 
 // declaredStatements returns the names of the types that implement ast.Statement or ast.AlterAction.
 func declaredStatements(t *testing.T) (names []string) {
-	for _, path := range scripts(t, "../../../planner/ast/*.go") {
+	for _, path := range scripts(t, "../../../planner/syntax/ast/*.go") {
 		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 		if err != nil {
 			t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
-	"github.com/ssmr/ssmr/planner/rule"
+	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 	"github.com/ssmr/ssmr/tests/lib/testcluster"
 )

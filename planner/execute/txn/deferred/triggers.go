@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/trigger"
-	"github.com/ssmr/ssmr/planner/pgcatalog"
-	"github.com/ssmr/ssmr/planner/routine"
+	"github.com/ssmr/ssmr/planner/routines/routine"
+	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
 
 // Triggers is the part of a transaction that calls trigger functions and holds deferred events.

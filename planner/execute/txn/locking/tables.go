@@ -18,8 +18,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/txn/txnstate"
-	"github.com/ssmr/ssmr/planner/plan"
-	"github.com/ssmr/ssmr/planner/status"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 // Tables holds a transaction's locks on tables and sequences. The nodes grant them (see package tablelocks). A lock that

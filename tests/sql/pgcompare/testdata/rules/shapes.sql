@@ -1,4 +1,4 @@
--- Statements over tables.sql that make each rule of planner/rule fire. {a|b} is one of the alternatives, and #9 is a number
+-- Statements over tables.sql that make each rule of planner/plans/rule fire. {a|b} is one of the alternatives, and #9 is a number
 -- from 0 to 9. In each outermost ORDER BY, and before each LIMIT, only rows that look the same may tie.
 
 -- The binder

@@ -1,0 +1,173 @@
+package define
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+)
+
+// createExtension binds CREATE EXTENSION.
+func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
+	out := &plan.ChangeDefinitions{}
+	p := &plan.Plan{Tag: "CREATE EXTENSION", Root: out}
+	if b.Config.Catalog.Extension(s.Name.Name) != nil {
+		exists := pgerror.New(pgerror.DuplicateObject, "extension %q already exists", s.Name.Name)
+		if !s.IfNotExists {
+			return nil, exists
+		}
+		out.Notices = []plan.Notice{{Code: exists.Code, Message: exists.Message + ", skipping"}}
+		return p, nil
+	}
+	x := bundled.Named(s.Name.Name)
+	if x == nil {
+		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
+	}
+	if err := b.Config.Catalog.Cluster.Require(x.Feature, "extension %s", x.Name); err != nil {
+		return nil, err
+	}
+	if x.Untrusted && !b.actor().Superuser {
+		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
+			WithHint("Must be superuser to create this extension.")
+	}
+	name := ast.TableName{Pos: s.Pos, Name: s.Name.Name}
+	if s.Schema != nil {
+		name.Schema = s.Schema.Name
+	}
+	schema, err := b.creationSchema(name)
+	if err != nil {
+		return nil, bind.WithoutPosition(err)
+	}
+	if err := b.checkExtensionNames(x.Name, schema); err != nil {
+		return nil, err
+	}
+	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
+	out.Change = catalog.DefinitionChange{Owner: b.Config.Role, Set: []catalog.Definition{{Class: catalog.ExtensionClass, Schema: schema, Name: s.Name.Name}}}
+	out.Change.Set[0].AllAccents = x.Name == "unaccent" && b.Config.Catalog.Cluster.Has(format.AllAccents)
+	return p, nil
+}
+
+// checkExtensionNames fails if the name of one of an extension's types is taken in a schema, or if the extension would hide a
+// routine there.
+func (b *binder) checkExtensionNames(extension string, schema object.OID) error {
+	for d := range b.Config.Catalog.Definitions.Values() {
+		isNamesake := d.Routine != nil && d.Schema == schema && bind.ExtensionOfFunction(d.Routine.Name) == extension
+		if isNamesake && hasBuiltinSignature(d.Routine) && !b.Names.MayReplaceExtensionFunction(d) {
+			return pgerror.New(duplicateFunction, "function %q already exists with same argument types", d.Routine.Name)
+		}
+	}
+	for _, t := range datum.ExtensionTypes() {
+		if t.Extension() != extension {
+			continue
+		}
+		if err := b.checkNewTypeName(&catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hiddenByExtension reports whether d is a routine that the current role cannot create, because an extension in its schema
+// has a function with its signature. A superuser may replace that function, as in PostgreSQL.
+func (b *binder) hiddenByExtension(d *catalog.Definition) bool {
+	if d.Routine == nil {
+		return false
+	}
+	schema, ok := b.Names.ExtensionSchemaOf(d.Routine.Name)
+	if !ok || schema != d.Schema || b.actor().Superuser {
+		return false
+	}
+	return hasBuiltinSignature(d.Routine)
+}
+
+func hasBuiltinSignature(r *catalog.Routine) bool {
+	if r.Name == string(catalog.ModDateTime) { // expressions cannot call a trigger function, so builtinFunctions omits it
+		return len(r.InputTypes()) == 0
+	}
+	return slices.ContainsFunc(builtinFunctions("", r.Name), func(f supportFunction) bool {
+		return slices.EqualFunc(f.args, r.InputTypes(), sameType)
+	})
+}
+
+// moveExtension binds ALTER EXTENSION ... SET SCHEMA. The members of an extension take their schema from its definition.
+func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
+	if err := b.Config.Catalog.Cluster.Require(format.MovedExtensions, "ALTER EXTENSION ... SET SCHEMA"); err != nil {
+		return nil, err
+	}
+	d := b.Config.Catalog.Extension(s.Name.Name)
+	if d == nil {
+		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", s.Name.Name)
+	}
+	b.Privileges.RequireOwnership(d.OID, d.Class)
+	if d.Schema == catalog.CatalogSchema {
+		return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q does not support SET SCHEMA", d.Name)
+	}
+	schema, err := b.setSchemaTarget("extension", d.FullName(), s.Schema.Name)
+	if err != nil {
+		return nil, err
+	}
+	b.Privileges.RequireSchema(schema.ID, privilege.Create)
+	out := &plan.ChangeDefinitions{}
+	if schema.ID != d.Schema {
+		if err := b.checkExtensionNames(d.Name, schema.ID); err != nil {
+			return nil, err
+		}
+		moved := *d
+		moved.Schema = schema.ID
+		out.Change.Set = []catalog.Definition{moved}
+	}
+	return &plan.Plan{Tag: "ALTER EXTENSION", Root: out}, nil
+}
+
+// updateExtension binds ALTER EXTENSION ... UPDATE. Each extension has one version, so there is nothing to do.
+func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
+	name := s.Name.Name
+	d, x := b.Config.Catalog.Extension(name), bundled.Named(name)
+	if d == nil || x == nil {
+		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name)
+	}
+	b.Privileges.RequireOwnership(d.OID, d.Class)
+	version := x.Version
+	if s.Version != nil && *s.Version != version {
+		return nil, pgerror.New(pgerror.InvalidParameterValue, "extension %q has no update path from version %q to version %q", name, version, *s.Version)
+	}
+	notice := plan.Notice{Code: "00000", Message: fmt.Sprintf("version %q of extension %q is already installed", version, name)}
+	return &plan.Plan{Tag: "ALTER EXTENSION", Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
+}
+
+// rejectExtensionType fails if d belongs to an extension, because the oracle stores nothing about such types.
+func rejectExtensionType(d *catalog.Definition, statement string) error {
+	if d.Extension() != "" {
+		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)
+	}
+	return nil
+}
+
+// dropExtension binds DROP EXTENSION.
+func (b *binder) dropExtension(s *ast.DropExtension) (*plan.Plan, error) {
+	d := dropBuilder{binder: b}
+	for _, name := range s.Names {
+		x := b.Config.Catalog.Extension(name.Name)
+		switch {
+		case x == nil && s.IfExists:
+			d.notices = append(d.notices, skipNotice("extension %q does not exist", name.Name))
+			continue
+		case x == nil:
+			return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name.Name)
+		case x.Schema == catalog.CatalogSchema:
+			return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q cannot be dropped", name.Name)
+		}
+		b.Privileges.RequireOwnership(x.OID, x.Class)
+		d.addDefinition(x)
+	}
+	return d.plan("DROP EXTENSION", s.Cascade)
+}

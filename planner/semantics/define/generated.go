@@ -1,0 +1,216 @@
+package define
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+)
+
+// pendingGeneratedColumn is a generated column whose expression is bound once all columns are known.
+type pendingGeneratedColumn struct {
+	column int
+	con    *ast.Constraint
+}
+
+func (d *tableBuilder) bindPendingGenerated() error {
+	for _, g := range d.pendingGenerated {
+		c := &d.table.Columns[g.column]
+		x, err := d.binder.Exprs.Expr(g.con.Expr, &bind.ClauseContext{Name: "column generation expressions", Scope: bind.RowScopeWithDomains(d.table),
+			NoSubqueries: pgerror.New(pgerror.FeatureNotSupported, "cannot use subquery in column generation expression"),
+			NoParams:     pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a column generation expression")})
+		if err != nil {
+			return err
+		}
+		if !expr.CanCoerce(x.Type(), c.Type, expr.Assignment) {
+			return pgerror.New(pgerror.DatatypeMismatch, "column %q is of type %s but default expression is of type %s",
+				c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
+		}
+		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
+			return bind.At(err, g.con.Expr)
+		}
+		hasDomain := d.binder.Exprs.IsChecked(x, c.Domain) && d.binder.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+		if x, err = d.binder.fold(x); err != nil {
+			return bind.At(err, g.con.Expr)
+		}
+		if err := d.checkGenerationExpr(x, g.con); err != nil {
+			return err
+		}
+		c.Generated = &catalog.DefaultExpr{Text: strings.TrimSpace(g.con.Text), Expr: expr.Append(nil, x), HasDomain: hasDomain}
+	}
+	d.pendingGenerated = nil
+	return nil
+}
+
+// checkGenerationExpr rejects a generation expression that is not immutable or that reads another generated column.
+func (d *tableBuilder) checkGenerationExpr(x expr.Expr, con *ast.Constraint) error {
+	used := map[int]bool{}
+	expr.Columns(x, used)
+	for i := range used {
+		waits := slices.ContainsFunc(d.pendingGenerated, func(g pendingGeneratedColumn) bool { return g.column == i })
+		if c := &d.table.Columns[i]; waits || c.Generated != nil {
+			return pgerror.New(pgerror.InvalidObjectDefinition, "cannot use generated column %q in column generation expression", c.Name).
+				WithDetail("A generated column cannot reference another generated column.").At(con.Expr.Position())
+		}
+	}
+	return d.binder.checkGeneratedVolatility(x)
+}
+
+// checkGeneratedVolatility rejects the value of a generated column unless the written expression is immutable. As in
+// PostgreSQL, its conversion to the column's type may depend on settings such as the time zone.
+func (b *binder) checkGeneratedVolatility(x expr.Expr) error {
+	if expr.VolatilityOf(withoutImplicitCasts(x)) != expr.Immutable || expr.NeedsSession(x) {
+		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
+	}
+	if expr.VolatilityOf(x) != expr.Immutable {
+		if err := b.Config.Catalog.Cluster.Require(format.StableGeneratedCasts, "a generated column whose conversion depends on settings"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutImplicitCasts returns x without the casts that converted it to the type of a column.
+func withoutImplicitCasts(x expr.Expr) expr.Expr {
+	for {
+		cast, ok := x.(*expr.Cast)
+		if !ok || cast.Context == expr.Explicit {
+			return x
+		}
+		x = cast.Arg
+	}
+}
+
+// generatedFrom returns the generated columns that read a column.
+func (a *tableAlterer) generatedFrom(column int) (list []int, err error) {
+	for i := range a.table.Columns {
+		if c := &a.table.Columns[i]; c.Generated != nil && !c.Dropped && !c.IndexValue {
+			reads, err := readsColumn(c.Generated.Expr, column)
+			if err != nil {
+				return nil, err
+			}
+			if reads {
+				list = append(list, i)
+			}
+		}
+	}
+	return list, nil
+}
+
+// dropGeneratedFrom drops the generated columns that read a column. It returns them together with their dependents.
+func (a *tableAlterer) dropGeneratedFrom(column int) (list []dependentObject, err error) {
+	generated, err := a.generatedFrom(column)
+	for _, i := range generated {
+		list = append(list, a.binder.columnDependent(a.table, i))
+		more, err := a.removeColumnAndDependents(i, true)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, more...)
+	}
+	return list, err
+}
+
+// tablesUsing returns the tables that use a catalog object, and the altered table, which the statement may have made to
+// use it.
+func (a *tableAlterer) tablesUsing(id object.OID) []*catalog.Table {
+	return append(slices.DeleteFunc(a.binder.Config.Catalog.TablesUsing(id), func(t *catalog.Table) bool { return t.ID == a.base.ID }), a.base)
+}
+
+// ownedSequenceUsers returns the objects that use a sequence owned by the given column. These objects are domains
+// and the defaults of other columns.
+func (a *tableAlterer) ownedSequenceUsers(column int) (list []dependentObject, err error) {
+	snap := a.binder.Config.Catalog
+	for _, seq := range snap.Sequences(a.base) {
+		if seq.Sequence.Owner.Column != column+1 {
+			continue
+		}
+		u := definitionUsage{a.binder, make(map[object.OID][]dependentObject)}
+		for _, d := range snap.DefinitionsUsing(seq.OID) {
+			if d.Domain != nil {
+				u.addDomain(d)
+			}
+		}
+		for _, base := range a.tablesUsing(seq.OID) {
+			t := a.currentTable(base)
+			for i := range t.Columns {
+				if c := &t.Columns[i]; (t != a.table || i != column) && !c.Dropped {
+					u.add(u.usedByDefault(c), func() dependentObject { return u.defaultDependent(t, i) })
+				}
+			}
+			if err := u.Budget.Interrupted(); err != nil {
+				return nil, err
+			}
+		}
+		for _, x := range u.usersByOID[seq.OID] {
+			x.dependsOn = u.describeDefinition(seq)
+			list = append(list, x)
+		}
+	}
+	slices.SortFunc(list, compareDependents)
+	return list, nil
+}
+
+// dropSequenceDefaults drops the defaults of other columns if they use a sequence owned by the given column. It
+// returns all users of those sequences (see ownedSequenceUsers). If cascade is true and one of the users is a
+// domain, it fails.
+func (a *tableAlterer) dropSequenceDefaults(column int, cascade bool) ([]dependentObject, error) {
+	list, err := a.ownedSequenceUsers(column)
+	for _, x := range list {
+		if !x.inDomain {
+			c := &a.mutableTable(a.binder.Config.Catalog.TableByOID(x.oid)).Columns[x.position]
+			c.Serial, c.Sequence, c.Default = false, 0, nil
+		} else if cascade {
+			return nil, a.binder.Privileges.ErrorOr(errUsedByDomain(x))
+		}
+	}
+	return list, err
+}
+
+// checkDefaultDependencies fails if a new default refers to a view or sequence that the same statement drops.
+func (a *tableAlterer) checkDefaultDependencies() error {
+	gone := make(map[object.OID]string)
+	for _, ref := range a.plan.Drop.Tables {
+		gone[a.binder.Config.Catalog.Tables.Get(ref.ID).OID] = ref.Name
+	}
+	for _, seq := range a.binder.Config.Catalog.Sequences(a.base) {
+		i := seq.Sequence.Owner.Column - 1
+		if c := &a.table.Columns[i]; c.Dropped || a.base.Columns[i].Identity && !(c.Identity && c.Sequence == seq.OID) {
+			gone[seq.OID] = seq.Name
+		}
+	}
+	for i := 0; i < len(a.table.Columns) && len(gone) > 0; i++ {
+		c := &a.table.Columns[i]
+		needs := []object.OID{c.Sequence}
+		if c.Default != nil && (i >= len(a.base.Columns) || c.Default != a.base.Columns[i].Default) {
+			needs = c.Default.Dependencies
+		}
+		for _, id := range needs {
+			if name, ok := gone[id]; ok {
+				return pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", name)
+			}
+		}
+	}
+	return nil
+}
+
+// dropExpression turns a generated column into an ordinary column.
+func (a *tableAlterer) dropExpression(x *ast.AlterColumn, i int) error {
+	c := &a.table.Columns[i]
+	switch {
+	case c.Generated != nil:
+		c.Generated, a.changed = nil, true
+		return a.refreshIndexStorage(i)
+	case x.IfExists:
+		a.plan.Notices = append(a.plan.Notices, skipNotice("column %q of relation %q is not a stored generated column", c.Name, a.table.Name))
+	default:
+		return pgerror.New(pgerror.ObjectNotInPrerequisiteState, "column %q of relation %q is not a stored generated column", c.Name, a.table.Name)
+	}
+	return nil
+}

@@ -1,0 +1,34 @@
+package define
+
+import (
+	"slices"
+
+	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
+)
+
+// validateConstraint handles VALIDATE CONSTRAINT, which checks the rows that predate the constraint.
+func (a *tableAlterer) validateConstraint(x *ast.ValidateConstraint) error {
+	t, name := a.table, x.Name.Name
+	if i := slices.IndexFunc(t.Checks, func(c catalog.CheckConstraint) bool { return c.Name == name }); i >= 0 {
+		if t.Checks[i].NotValid {
+			t.Checks[i].NotValid = false
+			a.newChecks[name], a.changed = true, true
+		}
+		return nil
+	}
+	if i := slices.IndexFunc(t.ForeignKeys, func(k catalog.ForeignKey) bool { return k.Name == name }); i >= 0 {
+		switch k := &t.ForeignKeys[i]; {
+		case k.OID == 0: // added by the same statement
+			k.Building, k.NotValid = true, false
+		case !k.Valid():
+			a.plan.Validate = append(a.plan.Validate, k.OID)
+		}
+		return nil
+	}
+	if hasConstraint(t, name) {
+		return pgerror.New(pgerror.WrongObjectType, "constraint %q of relation %q is not a foreign key or check constraint", name, t.Name)
+	}
+	return pgerror.New(pgerror.UndefinedObject, "constraint %q of relation %q does not exist", name, t.Name)
+}
