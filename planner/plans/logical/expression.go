@@ -22,6 +22,4 @@ type SubqueryExpr struct {
 	Repeated bool
 	// KeepsLast has the same meaning as in plan.Subquery.
 	KeepsLast bool
-	// Joined means that the expression no longer exists, usually because the optimizer has turned the subquery into a join.
-	Joined bool
 }

@@ -140,7 +140,7 @@ func (r *decorrelator) joinSubquery(x *expr.Subquery) (expr.Expr, error) {
 		return nil, err
 	}
 	rule.Decorrelate.Record()
-	e.Joined = true
+	r.planner.markJoined(e)
 	r.joins++
 	return r.resolve(value)
 }

@@ -2,6 +2,7 @@ package optimize
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
@@ -150,7 +151,7 @@ func (j *joinPlanner) tryPaths(kind plan.JoinKind, inner joinNode, on []conditio
 		if whole.largest == nil && (batched >= 0 || t.fixed > maxRepeatedCatalogRows) { // system catalogs have no fallback
 			continue
 		}
-		if !slices.Equal(t.joined, whole.joined) { // both plans share the statement's subqueries
+		if !maps.Equal(t.joined, whole.joined) { // both plans share the statement's subqueries
 			continue
 		}
 		path := parameterizedPath{batched: batched, batch: 1, perRun: t.fixed, perRow: t.keyed, hashed: hashed, whole: whole.stageCost}

@@ -42,24 +42,16 @@ type Planner struct {
 	SearchesByKey bool
 	// ChangesSettings means that the statement calls set_config, or a volatile routine, which may do so.
 	ChangesSettings bool
-	// Estimates, if not nil, receives the estimated row count of each stage.
-	Estimates map[plan.Stage]float64
 	// Grow, if not nil, is called with the number of expression nodes that are about to be copied. An error aborts
 	// planning. This bounds the work, because a query can be planned many times and a condition can be pushed into
 	// many queries.
 	Grow func(nodes int) error
-	// UsesStatistics is set if a join order, a driver or one of several indexes was chosen. The plan then depends on the
-	// estimates that Rows, Statistics and Peek supplied.
-	UsesStatistics bool
-	// SuitsOnlyPeekedValues is set if the plan would be a poor choice for typical parameter values.
-	SuitsOnlyPeekedValues bool
+
+	draft
 
 	nextColumn      logical.ColumnID
 	subqueries      []*logical.SubqueryExpr
 	outerParamCount int
-	shared          []plan.Stage
-	sharedNames     []string
-	sharedIndex     map[*logical.CTE]int // index in shared of each WITH query
 	workingTables   map[*logical.CTE]int // number of each recursive query
 
 	rowEstimates map[*logical.Select]float64       // see memoizedRows
@@ -68,9 +60,6 @@ type Planner struct {
 	memo         memo
 
 	steps int // see countStep
-
-	trialEnd         int  // value of steps at which the current trial stops nested trials; 0 outside tryPlan
-	planningFallback bool // see planWhole
 }
 
 // outerParamBase is the first temporary index of outer parameters. NumberOuterParams assigns the final indexes once
@@ -115,7 +104,7 @@ func (p *Planner) TruncateSubqueries(but int) { p.subqueries = p.subqueries[:but
 // DiscardSubqueries keeps the subqueries with numbers in [from, to) out of the plan. Nothing may refer to them.
 func (p *Planner) DiscardSubqueries(from, to int) {
 	for _, e := range p.subqueries[from:to] {
-		e.Joined = true
+		p.markJoined(e)
 	}
 }
 
@@ -125,7 +114,7 @@ func (p *Planner) Finish(out *plan.Plan, queries []plan.Stage) error {
 	out.Subqueries = make([]plan.Subquery, len(p.subqueries))
 	for i := len(p.subqueries) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
 		e := p.subqueries[i]
-		if e.Joined {
+		if p.joined[e] {
 			continue
 		}
 		q := e.Query
@@ -177,7 +166,7 @@ func (p *Planner) NumberOuterParams(out *plan.Plan, queries []plan.Stage, client
 		return x.Index
 	}
 	for i, e := range p.subqueries {
-		if e.Joined {
+		if p.joined[e] {
 			continue
 		}
 		s := &out.Subqueries[i]

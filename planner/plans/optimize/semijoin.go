@@ -63,7 +63,7 @@ func (j *joinPlanner) semiJoins(c condition) ([]*outerJoin, error) {
 		return nil, nil
 	}
 	rule.SemiJoin.Record()
-	e.Joined = true
+	j.planner.markJoined(e)
 	return parts, nil
 }
 

@@ -1,12 +1,12 @@
 package optimize
 
 import (
-	"maps"
 	"math"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -34,32 +34,24 @@ func (c stageCost) total() float64 { return c.keyed + c.fixed }
 type trial struct {
 	stageCost
 	rowsRead float64
-	joined   []bool // which subqueries were turned into joins
+	joined   map[*logical.SubqueryExpr]bool // as in draft
 }
 
 // tryPlan calls build, estimates the cost of its stages, and discards them. The parameters that count for
 // stageCost.keyed are those that build creates.
 func (p *Planner) tryPlan(build func() (*subplan, error)) (t trial, err error) {
-	saved := *p
+	kept, firstParam := p.draft, outerParamBase+p.outerParamCount
+	p.draft = kept.forTrial()
+	defer func() { p.draft = kept }()
 	if p.trialEnd == 0 {
 		p.trialEnd = p.steps + maxTrialSteps
 	}
-	p.sharedIndex, p.Estimates = maps.Clone(p.sharedIndex), map[plan.Stage]float64{}
-	t.joined = make([]bool, len(p.subqueries))
-	for i, e := range p.subqueries {
-		t.joined[i] = e.Joined
-	}
 	rows, err := build()
 	if err == nil {
-		t.stageCost = costModel{planner: p, firstParam: outerParamBase + saved.outerParamCount}.of(rows.stage)
+		t.stageCost = costModel{planner: p, firstParam: firstParam}.of(rows.stage)
 		t.rowsRead = costModel{planner: p, countsRows: true}.of(rows.stage).total()
 	}
-	for i, before := range t.joined {
-		t.joined[i], p.subqueries[i].Joined = p.subqueries[i].Joined, before
-	}
-	saved.nextColumn, saved.outerParamCount, saved.steps = p.nextColumn, p.outerParamCount, p.steps
-	saved.Assumptions, saved.memo = p.Assumptions, p.memo
-	*p = saved
+	t.joined = p.joined
 	return t, err
 }
 

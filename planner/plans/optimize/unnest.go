@@ -39,7 +39,7 @@ func (j *joinPlanner) unnest(g *innerJoin, c condition) ([]condition, error) {
 		return nil, err
 	}
 	rule.UnnestAggregate.Record()
-	e.Joined = true
+	j.planner.markJoined(e)
 	g.items = append(g.items, n)
 	g.all.addAll(n.relations())
 	out := make([]condition, len(conds))
