@@ -47,7 +47,8 @@ var layers = map[string][][]string{
 		{"ddl"},
 		{""},
 	},
-	"planner/execute/txn": {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
+	"planner/plans/optimize": {{"core"}, {"normalize"}, {"estimate"}, {"access"}, {"transform"}, {"search"}, {"finish"}, {""}},
+	"planner/execute/txn":    {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
 }
 
 // parents lists the directories that group packages by their role. They are not layers.

@@ -16,7 +16,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -201,9 +202,9 @@ type searchID struct {
 
 // searchFor returns a scan of the rows that match a condition. It does not assume that rows are with their parents.
 func searchFor(ctx context.Context, t *catalog.Table, where expr.Expr) (_ *plan.Scan, err error) {
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
+	planner := core.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
 	s := &plan.Scan{Table: t, Program: plan.PushdownExpr{UsesParams: true}}
-	s.Access, err = planner.ChooseAccess(&s.Program, t, nil, where)
+	s.Access, err = access.Choose(&planner, &s.Program, t, nil, where)
 	return s, err
 }
 

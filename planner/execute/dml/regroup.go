@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/scans"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -137,8 +138,8 @@ func (wr *Writer) rekeyUnchanged(ctx context.Context, t *catalog.Table, r *rekey
 // RowsWhere returns the rows that match a condition, and locks them unless lock is nil. The scan has ended when it returns.
 func (wr *Writer) RowsWhere(ctx context.Context, t *catalog.Table, where expr.Expr, lock *plan.Lock) (_ operator.Rows, err error) {
 	scan := &plan.Scan{Table: t, Columns: len(t.Columns), Lock: lock}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
-	if scan.Access, err = planner.ChooseAccess(&scan.Program, t, nil, where); err != nil {
+	planner := core.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
+	if scan.Access, err = access.Choose(&planner, &scan.Program, t, nil, where); err != nil {
 		return nil, err
 	}
 	scan.Program.Project = projection.AllColumns(t)

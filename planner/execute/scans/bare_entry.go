@@ -13,7 +13,8 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/snapshots"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -126,8 +127,8 @@ func (sc *Scanner) searchEntriesIn(ctx context.Context, from *snapshots.Snapshot
 		return err
 	}
 	scan := &plan.Scan{Table: n.Table, Program: plan.PushdownExpr{PushdownExpr: projection.KeyAndColumns(n.Table, n.Def.Reads)}}
-	planner := optimize.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
-	if scan.Access, err = planner.ChooseAccess(&scan.Program, n.Table, nil, where); err != nil {
+	planner := core.Planner{Folder: &expr.ConstantFolder{Interrupt: ctx}, SearchesByKey: true}
+	if scan.Access, err = access.Choose(&planner, &scan.Program, n.Table, nil, where); err != nil {
 		return err
 	}
 	scan.Columns, scan.Program.Encoded = len(scan.Program.Project), command.EncodePushdownExpr(&scan.Program.PushdownExpr)

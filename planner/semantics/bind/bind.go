@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/planner/plans/statistics"
@@ -81,7 +81,7 @@ type Config struct {
 	// Rows returns a table's estimated row count, which is used for join planning. If Rows is nil, no counts are
 	// known.
 	Rows func(*catalog.Table) (rows int64, known bool)
-	// Statistics, Peek, Values and Rules are passed on to optimize.Planner.
+	// Statistics, Peek, Values and Rules are passed on to core.Planner.
 	Statistics func(*catalog.Table) *statistics.Table
 	Peek       func(*expr.Param) (datum.Datum, bool)
 	Values     []datum.Datum
@@ -191,7 +191,7 @@ func New(ctx context.Context, c Config) *Binder {
 		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
 		builder: builder, optimizer: optimizer}
 	*builder = planBuilder{ctx: ctx, config: config, budget: budget, collations: &exprs.collations, folder: expr.ConstantFolder{Interrupt: ctx}}
-	*optimizer = optimize.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
+	*optimizer = core.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Rules: c.Rules, Grow: budget.reserveNodes, UsesFollowedKeys: true}
 
 	if c.Session != nil {

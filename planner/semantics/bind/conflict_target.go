@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -96,7 +97,7 @@ func (n *insertBinder) inferArbiters(p *plan.Insert, c *ast.OnConflict) error {
 		return nil
 	}
 	var err error
-	p.Arbiters, err = n.binder.optimizer.Arbiters(n.table, columns, values, where)
+	p.Arbiters, err = access.Arbiters(n.binder.optimizer, n.table, columns, values, where)
 	if err == nil && p.Arbiters == nil && !n.binder.names.isForDefinition() { // a dump creates a routine before the index, which may also be gone
 		return noArbiter()
 	}

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -30,7 +31,7 @@ type dmlBinder struct {
 	views      *viewBinder
 	security   *rowSecurityBinder
 	builder    *planBuilder
-	optimizer  *optimize.Planner
+	optimizer  *core.Planner
 
 	cascades   []plan.Cascade   // see noteWrite
 	cursorRows []plan.CursorRow // see currentOfCondition
@@ -62,7 +63,7 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 // locks only one row.
 func (b *dmlBinder) limitForRoutine(s *ast.Select, q *logical.Select) (err error) {
 	scope := b.config.Routine
-	if scope == nil || scope.MaxRows == 0 || q.From == nil || s.WithTies || !b.optimizer.HasEffect(q) {
+	if scope == nil || scope.MaxRows == 0 || q.From == nil || s.WithTies || !normalize.HasEffect(b.optimizer, q) {
 		return nil
 	}
 	limit := plan.Limit{Count: expr.NewConst(datum.NewInt(scope.MaxRows), datum.Int8)}

@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -40,7 +40,7 @@ type ClauseContext struct {
 	// functions.
 	Sequences *[]*ast.Literal
 	// selectsRows means that the clause may supply the keys of a scan. Its subqueries count as having no effect until
-	// optimize.Planner.AllowEffectsInKeys has seen the table that they apply to.
+	// transform.AllowEffectsInKeys has seen the table that they apply to.
 	selectsRows bool
 	// prefersArrays binds IN, ANY and ALL with an uncorrelated subquery as a comparison with an array, which partitions can
 	// evaluate.
@@ -62,7 +62,7 @@ type ExprBinder struct {
 	columns    *columnBinder
 	subqueries *subqueryBinder
 	ctes       *cteBinder
-	optimizer  *optimize.Planner
+	optimizer  *core.Planner
 	inliner    *inliner // nil if calls must be preserved, because the expression may be stored
 
 	callsVolatile bool            // see plan.Plan.CallsVolatile

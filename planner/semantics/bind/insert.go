@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -90,7 +90,7 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 		return nil, err
 	}
 	asks := slices.ContainsFunc(project, func(x expr.Expr) bool {
-		return !optimize.CanPushDown(x) || b.exprs.callsVolatile && expr.HasSubquery(x) // the subquery may call currval
+		return !normalize.CanPushDown(x) || b.exprs.callsVolatile && expr.HasSubquery(x) // the subquery may call currval
 	})
 	if n.Program.Project, n.Returning = project, columns != nil; asks {
 		n.Program.Project = columnsIn(project)

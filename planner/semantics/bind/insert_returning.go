@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/plans/optimize/search"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -41,7 +42,7 @@ func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.
 	}
 	with.Columns = len(returned) + len(n.AfterRow)
 	b.ctes.hasModifying = true
-	b.optimizer.AddModifyingCTE(with)
+	search.AddModifyingCTE(b.optimizer, with)
 	root := &plan.Query{}
 	b.builder.deferPlanning(&root.Stage, q)
 	return root, nil

@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -75,11 +76,11 @@ func (b *dmlBinder) chooseMoveAccess(m *plan.Move, where expr.Expr) error {
 	if err != nil {
 		return err
 	}
-	pushed, kept, err := optimize.SplitFilter(where)
+	pushed, kept, err := transform.SplitFilter(where)
 	if err != nil {
 		return err
 	}
-	if kept != nil || optimize.FiltersOnCoordinator(secure) {
+	if kept != nil || transform.FiltersOnCoordinator(secure) {
 		if secure, err = b.amongMatchingKeys(m.Table, secure, where); err != nil {
 			return err
 		}
@@ -87,7 +88,7 @@ func (b *dmlBinder) chooseMoveAccess(m *plan.Move, where expr.Expr) error {
 			where = nil
 		}
 	}
-	m.Access, err = b.optimizer.ChooseAccess(&m.Program, m.Table, secure, where)
+	m.Access, err = access.Choose(b.optimizer, &m.Program, m.Table, secure, where)
 	return err
 }
 

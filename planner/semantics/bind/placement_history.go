@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -48,7 +49,7 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	}
 	b.builder.optimizer.Rules = rule.Set{} // the key conditions name the object, so finding them is not optional
 	var left plan.PushdownExpr
-	if h.Access, err = b.builder.optimizer.ChooseAccess(&left, by, secure, where); err != nil {
+	if h.Access, err = access.Choose(&b.builder.optimizer, &left, by, secure, where); err != nil {
 		return nil, err
 	}
 	if left.LeaderOnly || secure != nil && left.Filter != nil {

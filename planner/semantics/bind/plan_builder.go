@@ -9,6 +9,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
+	"github.com/ssmr/ssmr/planner/plans/optimize/finish"
+	"github.com/ssmr/ssmr/planner/plans/optimize/search"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -20,7 +23,7 @@ type planBuilder struct {
 	budget     *Budget
 	collations *collationBinder
 
-	optimizer      optimize.Planner
+	optimizer      core.Planner
 	folder         expr.ConstantFolder
 	pendingQueries []pendingQuery
 	writePrograms  []*plan.PushdownExpr // see registerPushdown
@@ -51,7 +54,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 	queries := make([]plan.Stage, len(b.pendingQueries))
 	for i, q := range b.pendingQueries {
 		var err error
-		if queries[i], err = b.optimizer.Query(q.query); err != nil {
+		if queries[i], err = search.Query(&b.optimizer, q.query); err != nil {
 			return err
 		}
 		*q.stage = queries[i]
@@ -60,12 +63,12 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 	if e, ok := p.Root.(*plan.Explain); ok {
 		queried = e.Plan
 	}
-	if err := b.optimizer.Finish(queried, queries); err != nil {
+	if err := optimize.Finish(&b.optimizer, queried, queries); err != nil {
 		return err
 	}
-	optimize.UseTableOrder(queried)
-	optimize.LockOnDemand(queried)
-	b.optimizer.BatchScans(queried)
+	finish.UseTableOrder(queried)
+	finish.LockOnDemand(queried)
+	finish.BatchScans(&b.optimizer, queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
 	programs := append(b.writePrograms, optimize.Programs(queried, queries)...)
@@ -76,7 +79,7 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		return err
 	}
 	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
-	p.OuterParams = b.optimizer.NumberOuterParams(queried, queries, clientParams)
+	p.OuterParams = optimize.NumberOuterParams(&b.optimizer, queried, queries, clientParams)
 	b.firstLazyParam = clientParams + len(p.OuterParams)
 	for _, prog := range programs {
 		if err := b.preparePushdown(prog); err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -27,7 +28,7 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 		x, err = b.folder.Fold(x)
 	}
 	if err == nil {
-		x, err = b.exprs.optimizer.AllowEffectsInKeys(x, t, 0)
+		x, err = transform.AllowEffectsInKeys(b.exprs.optimizer, x, t, 0)
 	}
 	if err != nil {
 		return nil, err

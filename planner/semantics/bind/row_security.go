@@ -10,7 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -122,7 +123,7 @@ func (b *rowSecurityBinder) upsertChecks(t *catalog.Table) ([]command.RowCheck, 
 
 // canPushDownChecks reports whether partitions can evaluate all checks.
 func canPushDownChecks(checks []command.RowCheck) bool {
-	return !slices.ContainsFunc(checks, func(c command.RowCheck) bool { return !optimize.CanPushDown(c.Cond) })
+	return !slices.ContainsFunc(checks, func(c command.RowCheck) bool { return !normalize.CanPushDown(c.Cond) })
 }
 
 // visibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
@@ -154,7 +155,7 @@ func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.R
 		}
 	}
 	filter, err := expr.NewAnd(terms...)
-	b.filtersOnCoordinator = b.filtersOnCoordinator || optimize.FiltersOnCoordinator(filter)
+	b.filtersOnCoordinator = b.filtersOnCoordinator || transform.FiltersOnCoordinator(filter)
 	return filter, err
 }
 

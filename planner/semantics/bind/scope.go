@@ -13,7 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -99,7 +99,7 @@ type columnBinder struct {
 	budget     *Budget
 	names      *Resolver
 	privileges *Privileges
-	optimizer  *optimize.Planner
+	optimizer  *core.Planner
 
 	// positions maps column references to their positions in the statement text, for errors that are detected later.
 	positions map[*expr.Column]int

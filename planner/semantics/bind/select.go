@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -30,7 +30,7 @@ type queryBinder struct {
 	ctes       *cteBinder
 	views      *viewBinder
 	security   *rowSecurityBinder
-	optimizer  *optimize.Planner
+	optimizer  *core.Planner
 
 	// The next two fields save information about the views in FROM, because the locking clause needs it after those
 	// views have been bound. viewLocks maps each view to the privilege that locking its rows requires.

@@ -10,6 +10,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -19,7 +21,7 @@ type subqueryBinder struct {
 	ctx       context.Context
 	exprs     *ExprBinder
 	queries   *queryBinder
-	optimizer *optimize.Planner
+	optimizer *core.Planner
 }
 
 // query binds a query that is nested in an expression. It also returns the subquery's references to outer queries.
@@ -46,7 +48,7 @@ func (b *subqueryBinder) subqueryExpr(e logical.SubqueryExpr, t datum.Type, know
 		e.Operands = operands.Params
 		args = append(args[:len(args):len(args)], operands.Args...)
 	}
-	x, err := expr.NewSubquery(b.optimizer.AddSubquery(&e), t, args...)
+	x, err := expr.NewSubquery(optimize.AddSubquery(b.optimizer, &e), t, args...)
 	x.OnDemand = e.HasEffect // set by AddSubquery
 	return x, err
 }
@@ -299,14 +301,14 @@ func (b *subqueryBinder) multiColumnSubquery(e *ast.Subquery, count int, p *Clau
 	if len(q.columns) != count {
 		return nil, pgerror.New(pgerror.SyntaxError, "number of columns does not match number of values").At(e.Position())
 	}
-	repeatable := b.optimizer.Repeatable(q.logical)
+	repeatable := normalize.Repeatable(b.optimizer, q.logical)
 	if !repeatable && len(known.Params) > 0 { // pass the key so that it reruns per row, even with equal arguments
 		for _, k := range target.table.PrimaryKey {
 			c := &target.table.Columns[k]
 			known.Params, known.Args = append(known.Params, b.optimizer.NewOuterParam(c.Type)), append(known.Args, expr.NewColumn(target.base+k, c.Type, c.Name))
 		}
 	}
-	if !repeatable || optimize.DependsOnRowOrder(q.logical) {
+	if !repeatable || normalize.DependsOnRowOrder(q.logical) {
 		values, err := b.fieldsOfQuery(&q, known)
 		return values, At(err, e)
 	}

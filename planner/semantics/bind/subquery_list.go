@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 )
@@ -34,7 +35,7 @@ func (b *subqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.E
 			x, err = expr.NewAnyAll(left[0], "=", x, false)
 		}
 	case *plan.Series:
-		if s.Kind == plan.Unnest && len(left) == 1 && !isUnlistable(q.Output[0].Expr) && b.optimizer.IsShortArray(s.Args[0]) {
+		if s.Kind == plan.Unnest && len(left) == 1 && !isUnlistable(q.Output[0].Expr) && normalize.IsShortArray(b.optimizer, s.Args[0]) {
 			x, err = expr.NewAnyAll(left[0], "=", s.Args[0], false)
 		}
 	}

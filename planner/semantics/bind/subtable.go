@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -222,10 +223,10 @@ func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 			}
 		}
 		for _, r := range x.conditions {
-			add(b.optimizer.PruningTest(x.tree, x.named.Base, r.cond, r.nullable))
+			add(normalize.PruningTest(b.optimizer, x.tree, x.named.Base, r.cond, r.nullable))
 		}
 		if filter := x.named.RowSecurityFilter; filter != nil {
-			add(b.optimizer.PruningTest(x.tree, 0, filter, false))
+			add(normalize.PruningTest(b.optimizer, x.tree, 0, filter, false))
 		}
 		tables := []*catalog.Table{x.named.Table}
 		if b.config.Values != nil || !pruning.Test.HasParams() && !pruning.Test.NeedsSession() {
@@ -247,7 +248,7 @@ func (b *queryBinder) expandSubtables(p *plan.Plan) error {
 // expand makes x read the given tables.
 func (b *queryBinder) expand(x *expansion, tables []*catalog.Table) error {
 	named := x.named.Table
-	pushed, kept, err := optimize.SplitFilter(x.named.RowSecurityFilter)
+	pushed, kept, err := transform.SplitFilter(x.named.RowSecurityFilter)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/planner/routines/plpgsql"
@@ -81,7 +81,7 @@ func (b *ExprBinder) timestampAssignments(t *catalog.Table, g *catalog.Trigger) 
 			return nil
 		}
 		inner, x := b.bindBody(&catalog.Routine{Source: "SELECT " + s.SQL}, &expr.RoutineCall{Typ: c.Type})
-		if x == nil || !isClockExpr(x) || !optimize.CanPushDown(x) || inner.Exprs.literals.DependsOnTimeOrCatalog() {
+		if x == nil || !isClockExpr(x) || !normalize.CanPushDown(x) || inner.Exprs.literals.DependsOnTimeOrCatalog() {
 			return nil
 		}
 		b.adopt(inner)

@@ -14,7 +14,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
@@ -155,7 +157,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if err := m.binder.exprs.markWrite(a.set, &m.where, m.project); err != nil {
 		return nil, err
 	}
-	if m.where, err = m.binder.optimizer.AllowEffectsInKeys(m.where, a.table, m.table.Base); err != nil {
+	if m.where, err = transform.AllowEffectsInKeys(m.binder.optimizer, m.where, a.table, m.table.Base); err != nil {
 		return nil, err
 	}
 	volatile, err := a.generatedFromVolatile()
@@ -175,7 +177,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		}
 		routines = routines || found
 	}
-	securedHere := optimize.FiltersOnCoordinator(secure) || !canPushDownChecks(out.Program.Checks)
+	securedHere := transform.FiltersOnCoordinator(secure) || !canPushDownChecks(out.Program.Checks)
 	needsQuery := m.from != nil || m.target.expansion != nil || m.byCTID || volatile || routines || rekeys || securedHere || m.binder.ctes.hasModifying ||
 		a.needsCoordinator(slices.Concat(m.project, []expr.Expr{m.where})...)
 	needsQuery = needsQuery || !m.isRewrite && !m.binder.config.Rules.Apply(rule.PushDownWrite)
@@ -199,7 +201,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 		return nil, err
 	}
 	out.Program.Project = m.project
-	if out.Access, err = m.binder.optimizer.ChooseAccess(&out.Program, out.Table, secure, m.where); err != nil {
+	if out.Access, err = access.Choose(m.binder.optimizer, &out.Program, out.Table, secure, m.where); err != nil {
 		return nil, err
 	}
 	m.binder.builder.registerPushdown(&out.Program)
@@ -217,7 +219,7 @@ func (m *modifyBinder) changesPrimaryKey(a *setClauseBinder) (bool, error) {
 		if c, ok := s.Value.(*expr.Column); key < 0 || ok && c.Index == m.table.Base+s.Column {
 			continue
 		}
-		if m.from != nil || m.where == nil || !optimize.CanPushDown(m.where) || !hasUniqueRepresentation(a.table.Columns[s.Column].Type) {
+		if m.from != nil || m.where == nil || !normalize.CanPushDown(m.where) || !hasUniqueRepresentation(a.table.Columns[s.Column].Type) {
 			return true, nil
 		}
 		if found == nil {
@@ -246,7 +248,7 @@ func (m *modifyBinder) targetAccess() (*plan.Access, error) {
 	if err != nil {
 		return nil, err
 	}
-	return m.binder.optimizer.ChooseAccess(&plan.PushdownExpr{}, m.table.Table, nil, where)
+	return access.Choose(m.binder.optimizer, &plan.PushdownExpr{}, m.table.Table, nil, where)
 }
 
 // fixesKeyColumn reports whether acc selects at most one row and requires a given primary key column to equal x. The
@@ -269,7 +271,7 @@ func fixesKeyColumn(acc *plan.Access, key int, x expr.Expr) bool {
 // subquery, a session function or a sequence value. It checks the assignments and the additional expressions passed
 // as arguments, which may be nil.
 func (a *setClauseBinder) needsCoordinator(others ...expr.Expr) bool {
-	byRow := func(x expr.Expr) bool { return x != nil && !optimize.CanPushDown(x) }
+	byRow := func(x expr.Expr) bool { return x != nil && !normalize.CanPushDown(x) }
 	return slices.ContainsFunc(others, byRow) || slices.ContainsFunc(a.set, func(s boundAssignment) bool { return s.serial || byRow(s.Value) })
 }
 

@@ -8,7 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 )
@@ -55,7 +56,7 @@ func (m *modifyBinder) policyFilter() (_ expr.Expr, err error) {
 // newRowChecks returns the checks of row security and of the tenant for an UPDATE whose old rows have passed filter.
 func (m *modifyBinder) newRowChecks(a *setClauseBinder, filter expr.Expr) ([]command.RowCheck, error) {
 	b, t := m.binder, m.table.Table
-	if optimize.FiltersOnCoordinator(filter) && m.newRowsPass(a, filter) && b.security.checksRepeatFilter(t) && b.config.Rules.Apply(rule.OmitImpliedCheck) {
+	if transform.FiltersOnCoordinator(filter) && m.newRowsPass(a, filter) && b.security.checksRepeatFilter(t) && b.config.Rules.Apply(rule.OmitImpliedCheck) {
 		return b.security.tenantChecks(t, nil)
 	}
 	return b.security.newRowChecks(t, catalog.UpdateRows, m.target.relation.read)
@@ -68,7 +69,7 @@ func (m *modifyBinder) newRowsPass(a *setClauseBinder, filter expr.Expr) bool {
 	if m.isMergeAction || m.target.expansion != nil || hasBeforeTriggers(t, catalog.UpdateEvent) || b.ctes.hasModifying {
 		return false
 	}
-	if b.optimizer.ChangesSettings || b.exprs.routines.Has(expr.Volatile) || !b.optimizer.Repeatable(&logical.Select{Where: filter}) {
+	if b.optimizer.ChangesSettings || b.exprs.routines.Has(expr.Volatile) || !normalize.Repeatable(b.optimizer, &logical.Select{Where: filter}) {
 		return false
 	}
 	read := map[int]bool{}

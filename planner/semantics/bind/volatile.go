@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -100,7 +101,7 @@ func (b *ExprBinder) markReturning(list []expr.Expr) error {
 // next row is computed.
 func (b *ExprBinder) interleavesWithInsert(x expr.Expr) bool {
 	return expr.CallsSessionFunction(x, append(b.changingReaders(), stateWriters...)...) || expr.HasRoutine(x) && expr.HasVolatileSessionCall(x) ||
-		b.optimizer.SubqueriesHaveEffect(x)
+		normalize.SubqueriesHaveEffect(b.optimizer, x)
 }
 
 // interleavesWithUpsert is like interleavesWithInsert for a part of ON CONFLICT. It ignores settings, because PostgREST counts

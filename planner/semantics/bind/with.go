@@ -7,7 +7,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/core"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/search"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -18,7 +20,7 @@ type cteBinder struct {
 	names     *Resolver
 	queries   *queryBinder
 	dml       *dmlBinder
-	optimizer *optimize.Planner
+	optimizer *core.Planner
 
 	scope *withScope // the WITH queries in scope, or nil
 	// hasModifying is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE finds
@@ -150,8 +152,8 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 	b.varying = b.varying[:first+len(outside)]
 	q.Correlated = q.level.uses() != uses || len(outside) > 0
 	q.subqueries = b.optimizer.SubqueryCount()
-	q.Volatile = b.optimizer.IsVolatileCTE(q.CTE)
-	q.HasEffect = b.optimizer.HasEffect(q.Query) || b.optimizer.HasEffect(q.Base) || b.optimizer.HasEffect(q.Step)
+	q.Volatile = normalize.IsVolatileCTE(b.optimizer, q.CTE)
+	q.HasEffect = normalize.HasEffect(b.optimizer, q.Query) || normalize.HasEffect(b.optimizer, q.Base) || normalize.HasEffect(b.optimizer, q.Step)
 	q.readsWorkingTable = slices.ContainsFunc(outside, func(read *withQuery) bool { return read.inRecursiveTerm })
 	return nil
 }
@@ -204,7 +206,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 	if err := q.setColumns(boundQuery{columns: p.Columns, domains: p.Domains.WithoutCollations(), collations: derivationsOf(p.Domains)}); err != nil {
 		return err
 	}
-	b.optimizer.AddModifyingCTE(q.CTE)
+	search.AddModifyingCTE(b.optimizer, q.CTE)
 	return nil
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
+	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -242,7 +242,7 @@ func (w *writeTarget) restrictToView(cond expr.Expr) (expr.Expr, error) {
 	if err := w.binder.budget.reserveMemory(expr.Size(w.where) * nodeBytes); err != nil { // the condition doubles in size with each view
 		return nil, err
 	}
-	return optimize.BehindBarrier(w.where, cond)
+	return transform.BehindBarrier(w.where, cond)
 }
 
 // readsSystemColumn reports whether x reads a system column of t. x must number t's columns from 0.

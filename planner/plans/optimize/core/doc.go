@@ -1,0 +1,2 @@
+// Package core holds the state that all layers of the optimizer share. It makes no decision.
+package core
