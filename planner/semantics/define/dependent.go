@@ -30,9 +30,8 @@ type dependentObject struct {
 	// isAttribute is true for an attribute of a composite type, which CASCADE cannot drop either.
 	isAttribute bool
 
-	// remove removes the part from its table. It is nil for a foreign key that is not followed, which the oracle
-	// removes together with the referenced table.
-	remove func(*tableAlterer) error
+	partName   string                  // the name of a part within parentTable, unless the part has an OID
+	foreignKey *catalog.ReferencingKey // set if the part is a foreign key
 	// containedIn lists the objects that this one is a part of, such as its table. If one of them is dropped, this
 	// object is dropped with it and is not mentioned in messages.
 	containedIn []dependentID
@@ -42,6 +41,13 @@ type dependentObject struct {
 	// viaArrayType is true if the dependency is on the array type of a type. PostgreSQL lists such dependents
 	// first.
 	viaArrayType bool
+}
+
+// altersTable reports whether dropping x is a change of its table. That is not so for a foreign key that is not followed,
+// which the oracle removes together with the referenced table. The table of a followed key must be rewritten without
+// its placement groups.
+func (x dependentObject) altersTable() bool {
+	return x.parentTable != nil && (x.foreignKey == nil || x.foreignKey.Followed())
 }
 
 // dependentID identifies a dependentObject. IDs sort roughly in creation order.

@@ -27,53 +27,30 @@ func (b *binder) partDependent(t *catalog.Table, id dependentID, name string, co
 func (b *binder) columnDependent(t *catalog.Table, column int) dependentObject {
 	name := t.Columns[column].Name
 	x := b.partDependent(t, columnID(t, column), "column "+name+" of table "+b.Names.DisplayTableName(t))
-	x.remove = func(a *tableAlterer) error {
-		return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: name}, Cascade: true, IfExists: true})
-	}
+	x.partName = name
 	return x
 }
 
 func (b *binder) defaultDependent(t *catalog.Table, column int) dependentObject {
 	name := "default value for column " + t.Columns[column].Name + " of " + t.Kind() + " " + b.Names.DisplayTableName(t)
-	x := b.partDependent(t, dependentID{t.OID, defaultPart, column}, name, column)
-	x.remove = func(a *tableAlterer) error {
-		c := &a.table.Columns[column]
-		c.Default, c.Serial, c.Sequence, a.changed = nil, false, 0, true
-		return nil
-	}
-	return x
+	return b.partDependent(t, dependentID{t.OID, defaultPart, column}, name, column)
 }
 
 func (b *binder) checkDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Checks[i].Name
 	x := b.partDependent(t, dependentID{t.OID, checkPart, i}, "constraint "+name+" on table "+b.Names.DisplayTableName(t), expr.StoredColumns(t.Checks[i].Expr)...)
-	x.remove = func(a *tableAlterer) error {
-		a.table.Checks, a.changed = slices.DeleteFunc(a.table.Checks, func(o catalog.CheckConstraint) bool { return o.Name == name }), true
-		return nil
-	}
+	x.partName = name
 	return x
 }
 
 func (b *binder) indexDependent(t *catalog.Table, index *catalog.Index) dependentObject {
 	name := "index " + strings.TrimSuffix(b.Names.DisplayTableName(t), t.Name) + index.Name
-	x := b.partDependent(t, dependentID{oid: index.OID}, name, index.Reads...)
-	x.remove = func(a *tableAlterer) error {
-		if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == index.OID }); i >= 0 {
-			return a.removeIndex(i, true, name)
-		}
-		return nil
-	}
-	return x
+	return b.partDependent(t, dependentID{oid: index.OID}, name, index.Reads...)
 }
 
 func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
 	x := b.partDependent(r.Table, dependentID{oid: r.Key.OID}, "constraint "+r.Key.LastName()+" on table "+b.Names.DisplayTableName(r.Table), r.Key.Columns...)
-	if r.Followed() { // the table must be rewritten without its placement groups
-		x.remove = func(a *tableAlterer) error {
-			a.removeForeignKey(r.Key.OID)
-			return nil
-		}
-	}
+	x.foreignKey = &r
 	if r.Key.Dropped() {
 		x.from = r.Key.Parent
 	}
@@ -83,10 +60,7 @@ func (b *binder) foreignKeyDependent(r catalog.ReferencingKey) dependentObject {
 func (b *binder) policyDependent(t *catalog.Table, i int) dependentObject {
 	name := t.Security.Policies[i].Name
 	x := b.partDependent(t, dependentID{t.OID, policyPart, i}, "policy "+name+" on table "+b.Names.DisplayTableName(t))
-	x.remove = func(a *tableAlterer) error {
-		a.changed = removePolicy(a.table, name) || a.changed
-		return nil
-	}
+	x.partName = name
 	return x
 }
 
@@ -308,11 +282,37 @@ func (b *binder) usedByExprs(stored ...[]byte) []objectUse {
 	return b.usesOf(catalog.ReferencesOf(stored...))
 }
 
+// removePart removes the part of the table that x describes, if it still exists.
+func (a *tableAlterer) removePart(x dependentObject) error {
+	switch x.kind {
+	case columnPart:
+		return a.dropColumn(&ast.DropColumn{Name: ast.Ident{Name: x.partName}, Cascade: true, IfExists: true})
+	case defaultPart:
+		c := &a.table.Columns[x.position]
+		c.Default, c.Serial, c.Sequence = nil, false, 0
+		a.changed = true
+	case checkPart:
+		a.table.Checks = slices.DeleteFunc(a.table.Checks, func(c catalog.CheckConstraint) bool { return c.Name == x.partName })
+		a.changed = true
+	case policyPart:
+		a.changed = removePolicy(a.table, x.partName) || a.changed
+	case triggerPart:
+		a.removeTrigger(x.partName)
+	case wholeObject:
+		if x.foreignKey != nil {
+			a.removeForeignKey(x.oid)
+		} else if i := slices.IndexFunc(a.table.Indexes, func(o catalog.Index) bool { return o.OID == x.oid }); i >= 0 {
+			return a.removeIndex(i, true, x.name)
+		}
+	}
+	return nil
+}
+
 // alterTables returns the changes that remove the dependent parts in list from tables that are not dropped.
 func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.AlterTable, err error) {
 	var alterers []*tableAlterer
 	for _, x := range list {
-		if x.remove == nil {
+		if !x.altersTable() {
 			continue
 		}
 		at := slices.IndexFunc(alterers, func(a *tableAlterer) bool { return a.base.OID == x.parentTable.OID })
@@ -320,7 +320,7 @@ func (d *dropBuilder) alterTables(list []dependentObject) (changes []*plan.Alter
 			d.Names.DependOnTable(x.parentTable)
 			at, alterers = len(alterers), append(alterers, newTableAlterer(d.binder, x.parentTable))
 		}
-		if err := x.remove(alterers[at]); err != nil {
+		if err := alterers[at].removePart(x); err != nil {
 			return nil, err
 		}
 	}

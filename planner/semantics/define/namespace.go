@@ -221,7 +221,7 @@ func (d *dropBuilder) plan(tag string, cascade bool) (*plan.Plan, error) {
 			d.spec.Tables = append(d.spec.Tables, tableRefOf(x.table))
 			d.Names.DependOnTable(x.table)
 		}
-		if x.parentTable != nil && x.remove == nil {
+		if x.parentTable != nil && !x.altersTable() {
 			referencing = addRef(referencing, x.parentTable)
 			d.Names.DependOnTable(x.parentTable)
 		}

@@ -361,10 +361,7 @@ func (b *binder) triggerDependent(t *catalog.Table, g *catalog.Trigger) dependen
 	name := g.Name
 	x := b.partDependent(t, dependentID{t.OID, triggerPart, g.Number}, "trigger "+name+" on "+t.Kind()+" "+b.Names.DisplayTableName(t))
 	x.from = g.From
-	x.remove = func(a *tableAlterer) error {
-		a.removeTrigger(name)
-		return nil
-	}
+	x.partName = name
 	return x
 }
 
