@@ -7,7 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/define/roles"
 )
 
 // awaitsFirstClient reports whether a cluster is still unused. The first login gives the bootstrap role a new version. Releases
@@ -27,7 +27,7 @@ func (s *Session) adoptFirstClient(ctx context.Context) error {
 		return nil
 	}
 	isNew := known.Catalog().Role(user) == nil
-	if isNew && define.CheckRoleName(user) != nil {
+	if isNew && roles.CheckRoleName(user) != nil {
 		return nil
 	}
 	if !isNew { // an operator must be able to log in while the oracle is unavailable

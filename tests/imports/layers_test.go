@@ -47,8 +47,9 @@ var layers = map[string][][]string{
 		{"ddl"},
 		{""},
 	},
-	"planner/plans/optimize": {{"core"}, {"normalize"}, {"estimate"}, {"access"}, {"transform"}, {"search"}, {"finish"}, {""}},
-	"planner/execute/txn":    {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
+	"planner/plans/optimize":   {{"core"}, {"normalize"}, {"estimate"}, {"access"}, {"transform"}, {"search"}, {"finish"}, {""}},
+	"planner/semantics/define": {{"core"}, {"depend"}, {"tables"}, {"drop"}, {"routines", "attached"}, {"types"}, {"roles"}, {""}},
+	"planner/execute/txn":      {{"txnstate", "keyhistory"}, {"snapshots", "locking", "deferred"}, {""}},
 }
 
 // parents lists the directories that group packages by their role. They are not layers.
@@ -73,6 +74,9 @@ func layerOf(root, path string) int {
 func TestPackagesImportOnlyLowerLayers(t *testing.T) {
 	for _, p := range packages(t) {
 		self := strings.TrimPrefix(p.ImportPath, module)
+		if len(p.Imports) == 0 && slices.Contains(parents, self) {
+			continue // A parent has only its doc.go.
+		}
 		if strings.HasSuffix(self, "test") {
 			continue // Test support, such as bindtest, may use any layer.
 		}

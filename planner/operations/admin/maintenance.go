@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
-	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/define/tables"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -164,7 +164,7 @@ func (s *Statements) IndexesToRebuild(r *ast.Reindex, target object.OID) (list [
 		rebuild := &ast.RebuildIndexes{Table: ast.TableName{Schema: schema, Name: t.Name}}
 		for i := range t.Indexes {
 			x := &t.Indexes[i]
-			if define.MayBeOutdated(snap, t, x) && (r.Kind != "INDEX" || isBelow || x.Name == r.Name.Name) {
+			if tables.MayBeOutdated(snap, t, x) && (r.Kind != "INDEX" || isBelow || x.Name == r.Name.Name) {
 				rebuild.Indexes = append(rebuild.Indexes, x.Name)
 			}
 		}

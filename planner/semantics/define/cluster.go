@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -21,7 +22,7 @@ const (
 // ClusterSettings returns the settings that result from applying ALTER CLUSTER to those in snap.
 func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.ClusterSettings, error) {
 	s, partitions := snap.Cluster.Settings, len(snap.Partitions)
-	err := eachOption(st.Options, func(o *optionItem) error {
+	err := core.EachOption(st.Options, func(o *core.OptionItem) error {
 		if st.Reset {
 			return resetClusterSetting(&s, o, catalog.DefaultClusterSettings(partitions))
 		}
@@ -36,29 +37,29 @@ func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.Clus
 	return s, err
 }
 
-func setClusterSetting(s *catalog.ClusterSettings, o *optionItem, partitions int) (err error) {
+func setClusterSetting(s *catalog.ClusterSettings, o *core.OptionItem, partitions int) (err error) {
 	switch o.Name {
 	case "replication_factor":
-		if s.ReplicationFactor, err = o.intBetween(3, 5); err != nil || s.ReplicationFactor == 4 {
-			return o.errInvalid("").WithDetail("Valid values are 3 and 5.")
+		if s.ReplicationFactor, err = o.IntBetween(3, 5); err != nil || s.ReplicationFactor == 4 {
+			return o.ErrInvalid("").WithDetail("Valid values are 3 and 5.")
 		}
 	case "partitions":
-		if s.Partitions, err = o.intBetween(1, maxRequestedPartitions); err == nil && s.Partitions < partitions {
+		if s.Partitions, err = o.IntBetween(1, maxRequestedPartitions); err == nil && s.Partitions < partitions {
 			return pgerror.New(pgerror.FeatureNotSupported, "merging partitions is not supported").
 				WithDetail("The cluster already has %d partitions.", partitions).At(o.Position())
 		}
 	case "allocator":
-		if s.AllocatorPaused = o.text == "paused"; !s.AllocatorPaused && o.text != "on" {
-			return o.errInvalid("").WithDetail(`Valid values are "on" and "paused".`)
+		if s.AllocatorPaused = o.Text == "paused"; !s.AllocatorPaused && o.Text != "on" {
+			return o.ErrInvalid("").WithDetail(`Valid values are "on" and "paused".`)
 		}
 	case "max_replica_moves":
-		s.MaxReplicaMoves, err = o.intBetween(1, maxReplicaMoves)
+		s.MaxReplicaMoves, err = o.IntBetween(1, maxReplicaMoves)
 	case "dead_node_timeout":
-		s.DeadNodeTimeout, err = o.durationAtLeast(minDeadNodeTimeout)
+		s.DeadNodeTimeout, err = o.DurationAtLeast(minDeadNodeTimeout)
 	case "auto_split":
-		s.AutoSplit, err = o.bool()
+		s.AutoSplit, err = o.Bool()
 	case "auto_split_delay":
-		s.AutoSplitDelay, err = o.durationAtLeast(0)
+		s.AutoSplitDelay, err = o.DurationAtLeast(0)
 	default:
 		err = unknownClusterOption(o)
 	}
@@ -66,39 +67,39 @@ func setClusterSetting(s *catalog.ClusterSettings, o *optionItem, partitions int
 }
 
 // setSplitSetting sets one of the options that control splits by size and load.
-func setSplitSetting(s *catalog.ClusterSettings, o *optionItem, c *catalog.Cluster) (err error) {
+func setSplitSetting(s *catalog.ClusterSettings, o *core.OptionItem, c *catalog.Cluster) (err error) {
 	switch o.Name {
 	case "raft_groups":
-		if s.RaftGroups, err = o.intBetween(1, maxRequestedPartitions); err == nil && s.RaftGroups < len(c.RaftGroups) {
+		if s.RaftGroups, err = o.IntBetween(1, maxRequestedPartitions); err == nil && s.RaftGroups < len(c.RaftGroups) {
 			return pgerror.New(pgerror.FeatureNotSupported, "merging Raft groups is not supported").
 				WithDetail("The cluster already has %d Raft groups.", len(c.RaftGroups)).At(o.Position())
 		}
 	case "split_size":
-		if s.SplitSize, err = o.bytes(); err == nil && s.SplitSize < minSplitSize {
-			return o.errOutOfBounds().WithDetail("The minimum is %dkB.", minSplitSize>>10)
+		if s.SplitSize, err = o.Bytes(); err == nil && s.SplitSize < minSplitSize {
+			return o.ErrOutOfBounds().WithDetail("The minimum is %dkB.", minSplitSize>>10)
 		}
 	case "split_load":
 		var load int
-		load, err = o.intBetween(1, math.MaxInt32)
+		load, err = o.IntBetween(1, math.MaxInt32)
 		s.SplitLoad = int64(load)
 	case "auto_spread":
 		var on bool
-		on, err = o.bool()
+		on, err = o.Bool()
 		s.NoAutoSpread = !on
 	}
 	return err
 }
 
-func setAutoBalance(s *catalog.ClusterSettings, o *optionItem, c *catalog.Cluster) error {
+func setAutoBalance(s *catalog.ClusterSettings, o *core.OptionItem, c *catalog.Cluster) error {
 	if err := c.Require(format.LoadBalancing, "option \"auto_balance\""); err != nil {
 		return err
 	}
-	on, err := o.bool()
+	on, err := o.Bool()
 	s.NoAutoBalance = !on
 	return err
 }
 
-func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults catalog.ClusterSettings) error {
+func resetClusterSetting(s *catalog.ClusterSettings, o *core.OptionItem, defaults catalog.ClusterSettings) error {
 	switch o.Name {
 	case "replication_factor":
 		s.ReplicationFactor = defaults.ReplicationFactor
@@ -130,7 +131,7 @@ func resetClusterSetting(s *catalog.ClusterSettings, o *optionItem, defaults cat
 	return nil
 }
 
-func unknownClusterOption(o *optionItem) error {
-	return o.errUnknown().WithHint("Valid cluster options are replication_factor, partitions, raft_groups, allocator, max_replica_moves, " +
+func unknownClusterOption(o *core.OptionItem) error {
+	return o.ErrUnknown().WithHint("Valid cluster options are replication_factor, partitions, raft_groups, allocator, max_replica_moves, " +
 		"dead_node_timeout, auto_split, auto_split_delay, auto_spread, auto_balance, split_size and split_load.")
 }

@@ -11,28 +11,34 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/define/attached"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/define/roles"
+	"github.com/ssmr/ssmr/planner/semantics/define/routines"
+	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/define/types"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // comment binds COMMENT ON.
-func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
+func comment(b *core.Binder, s *ast.Comment) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "COMMENT"}
-	if len(s.Text) > 4*maxDefinitionBytes { // above the oracle's limit; it would have to decode the text in one step
+	if len(s.Text) > 4*tables.MaxDefinitionBytes { // above the oracle's limit; it would have to decode the text in one step
 		return nil, pgerror.New(pgerror.ProgramLimitExceeded, "comment is too long (%d bytes)", len(s.Text))
 	}
 	if s.On == "role" {
-		return b.commentRole(s)
+		return commentRole(b, s)
 	}
 	if d := b.Config.Catalog.Extension(s.Name.Name); s.On == "extension" && d != nil && d.Schema == catalog.CatalogSchema {
-		return b.commentBuiltinExtension(s, d)
+		return commentBuiltinExtension(b, s, d)
 	}
 	c := catalog.Comment{Text: s.Text}
-	id, class, err := b.resolveCommentTarget(s, &c)
+	id, class, err := resolveCommentTarget(b, s, &c)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(id, class)
-	e := *b.sharedEntry(id, class)
+	e := *sharedEntry(b, id, class)
 	e.SetComment(c)
 	p.Root = &plan.ChangePrivileges{Change: catalog.EntryChange{Set: []catalog.Entry{e}}}
 	return p, nil
@@ -40,7 +46,7 @@ func (b *binder) comment(s *ast.Comment) (*plan.Plan, error) {
 
 // commentBuiltinExtension binds a comment on the built-in extension that all databases share. The comment cannot
 // change, but setting it to its current text is accepted because older dumps do so.
-func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) (*plan.Plan, error) {
+func commentBuiltinExtension(b *core.Binder, s *ast.Comment, d *catalog.Definition) (*plan.Plan, error) {
 	if bundled.Named(d.Name).About != s.Text {
 		return nil, pgerror.NotSupported("changing the comment on extension %q", d.Name)
 	}
@@ -48,22 +54,22 @@ func (b *binder) commentBuiltinExtension(s *ast.Comment, d *catalog.Definition) 
 }
 
 // commentRole binds COMMENT ON ROLE.
-func (b *binder) commentRole(s *ast.Comment) (*plan.Plan, error) {
-	r := &roleChanges{b: b}
-	role, err := r.mutableRole(ast.RoleName{Ident: ast.Ident{Pos: s.Name.Pos, Name: s.Name.Name}})
+func commentRole(b *core.Binder, s *ast.Comment) (*plan.Plan, error) {
+	r := &roles.Changes{B: b}
+	role, err := r.MutableRole(ast.RoleName{Ident: ast.Ident{Pos: s.Name.Pos, Name: s.Name.Name}})
 	if err != nil {
 		return nil, err
 	}
 	role.Comment = s.Text
-	return r.plan("COMMENT"), nil
+	return r.Plan("COMMENT"), nil
 }
 
 // resolveCommentTarget returns the catalog entry that a comment belongs to. If the comment is on a part of that
 // object, it records the part in c.
-func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (object.OID, catalog.ObjectClass, error) {
+func resolveCommentTarget(b *core.Binder, s *ast.Comment, c *catalog.Comment) (object.OID, catalog.ObjectClass, error) {
 	snap, name := b.Config.Catalog, s.Name
 	if s.Routine != nil || s.Operator != nil {
-		return b.resolveOverloadTarget(s)
+		return resolveOverloadTarget(b, s)
 	}
 	switch s.On {
 	case "schema":
@@ -73,7 +79,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		}
 		return schema.ID, catalog.SchemaClass, nil
 	case "database":
-		id, err := b.databaseNamed(name.Name)
+		id, err := b.DatabaseNamed(name.Name)
 		return id, catalog.DatabaseClass, err
 	case "extension":
 		d := snap.Extension(name.Name)
@@ -86,7 +92,7 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		if d == nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
 		}
-		if err := checkIsDomain(d, s.On == "domain"); err != nil {
+		if err := types.CheckIsDomain(d, s.On == "domain"); err != nil {
 			return 0, 0, err
 		}
 		if t := snap.TableOfRow(datum.Type{OID: uint32(d.OID)}); t != nil {
@@ -97,39 +103,39 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 			c.Target = catalog.RowTypeComment
 			return t.OID, catalog.TableClass, nil
 		}
-		return d.OID, d.Class, rejectExtensionType(d, "COMMENT ON TYPE")
+		return d.OID, d.Class, types.RejectExtensionType(d, "COMMENT ON TYPE")
 	case "publication":
-		d, err := b.existingPublication(name.Name)
+		d, err := attached.ExistingPublication(b, name.Name)
 		if err != nil {
 			return 0, 0, err
 		}
 		return d.OID, d.Class, nil
 	case "collation":
-		d, err := b.existingCollation(name)
+		d, err := types.ExistingCollation(b, name)
 		if err != nil {
 			return 0, 0, err
 		}
 		return d.OID, d.Class, nil
 	case "statistics":
-		d, err := b.existingStatistics(name)
+		d, err := attached.ExistingStatistics(b, name)
 		if err != nil {
 			return 0, 0, err
 		}
 		return d.OID, d.Class, nil
 	case "index":
-		a, _, err := b.lookupIndex(name, false)
+		a, _, err := tables.LookupIndex(b, name, false)
 		if err != nil {
 			return 0, 0, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(name))
 		}
 		c.Target, c.Name = catalog.IndexComment, name.Name
-		return a.table.OID, catalog.TableClass, nil
+		return a.Table.OID, catalog.TableClass, nil
 	}
 	t, err := b.Names.LookupForDDL(name)
 	whole := s.Part.Name == ""
 	switch {
 	case err != nil:
-		if t := b.compositeAsTable(name); t != nil && s.On == "column" && snap.Definitions.Get(t.OID) != nil {
-			return t.OID, catalog.TypeClass, b.resolveTablePart(t, s, c)
+		if t := tables.CompositeAsTable(b, name); t != nil && s.On == "column" && snap.Definitions.Get(t.OID) != nil {
+			return t.OID, catalog.TypeClass, resolveTablePart(b, t, s, c)
 		}
 		return 0, 0, err
 	case whole && (s.On == "sequence") != (t.Sequence != nil), whole && t.Virtual == nil && t.Sequence == nil && s.On != t.Table.Kind():
@@ -140,26 +146,16 @@ func (b *binder) resolveCommentTarget(s *ast.Comment, c *catalog.Comment) (objec
 		return 0, 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", name.Name)
 	}
 	b.Names.DependOnTable(t.Table)
-	return t.Table.OID, catalog.TableClass, b.resolveTablePart(t.Table, s, c)
-}
-
-// compositeAsTable returns a table with the OID, the name and the attributes of a composite type, or nil if there is no
-// such type.
-func (b *binder) compositeAsTable(n ast.TableName) *catalog.Table {
-	d := b.Names.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
-	if d == nil || d.Composite == nil {
-		return nil
-	}
-	return &catalog.Table{OID: d.OID, Name: d.Name, Columns: d.Composite.Attributes}
+	return t.Table.OID, catalog.TableClass, resolveTablePart(b, t.Table, s, c)
 }
 
 // resolveOverloadTarget returns the catalog entry of the routine or operator that a comment is on.
-func (b *binder) resolveOverloadTarget(s *ast.Comment) (_ object.OID, _ catalog.ObjectClass, err error) {
+func resolveOverloadTarget(b *core.Binder, s *ast.Comment) (_ object.OID, _ catalog.ObjectClass, err error) {
 	var d *catalog.Definition
 	if s.Routine != nil {
-		d, err = b.existingRoutine(ast.RoutineKind(s.On), *s.Routine)
+		d, err = routines.ExistingRoutine(b, ast.RoutineKind(s.On), *s.Routine)
 	} else {
-		d, err = b.existingOperator(*s.Operator)
+		d, err = routines.ExistingOperator(b, *s.Operator)
 	}
 	if err != nil {
 		return 0, 0, err
@@ -168,7 +164,7 @@ func (b *binder) resolveOverloadTarget(s *ast.Comment) (_ object.OID, _ catalog.
 }
 
 // resolveTablePart records in c the column, constraint or policy of t that the comment is on.
-func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
+func resolveTablePart(b *core.Binder, t *catalog.Table, s *ast.Comment, c *catalog.Comment) error {
 	exists, missing := true, ""
 	c.Name = s.Part.Name
 	switch s.On {
@@ -179,7 +175,7 @@ func (b *binder) resolveTablePart(t *catalog.Table, s *ast.Comment, c *catalog.C
 		}
 		c.Target, c.Name, c.Column = catalog.ColumnComment, "", i+1
 	case "constraint":
-		c.Target, exists, missing = catalog.ConstraintComment, hasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
+		c.Target, exists, missing = catalog.ConstraintComment, tables.HasConstraint(t, s.Part.Name), "constraint %q for table %q does not exist"
 		if i, found := t.Trigger(s.Part.Name); found && t.Triggers[i].Constraint {
 			exists = true
 		}

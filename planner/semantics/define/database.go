@@ -10,24 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/define/types"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// databaseNamed returns the OID of the named database, which is either a user-created database or the cluster's
-// initial one.
-func (b *binder) databaseNamed(name string) (object.OID, error) {
-	if d := b.Config.Catalog.DatabaseNamed(name); d != nil {
-		return d.OID, nil
-	}
-	if name != b.Config.InitialDatabase {
-		return 0, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
-	}
-	return catalog.Database, nil
-}
-
 // checkNewDatabaseName fails if the name is taken. Only a superuser may use the names of the maintenance and
 // template databases, because superusers' tools connect to them.
-func (b *binder) checkNewDatabaseName(name string) error {
+func checkNewDatabaseName(b *core.Binder, name string) error {
 	snap := b.Config.Catalog
 	kept := (name == catalog.MaintenanceDatabase || name == catalog.TemplateDatabase) && !snap.Actor(b.Config.Role).Superuser
 	if kept || name == b.Config.InitialDatabase || name == catalog.EmptyDatabase || snap.DatabaseNamed(name) != nil {
@@ -37,31 +28,31 @@ func (b *binder) checkNewDatabaseName(name string) error {
 }
 
 // createDatabase binds CREATE DATABASE.
-func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
+func createDatabase(b *core.Binder, s *ast.CreateDatabase) (*plan.Plan, error) {
 	owner := b.Config.Role
 	if s.Owner != nil {
 		var err error
-		if owner, err = b.roleID(*s.Owner); err != nil {
+		if owner, err = b.RoleID(*s.Owner); err != nil {
 			return nil, err
 		}
 		b.Privileges.RequireRoleMembership(owner)
 	}
-	template, err := b.templateNamed(cmp.Or(s.Template, catalog.TemplateDatabase))
+	template, err := templateNamed(b, cmp.Or(s.Template, catalog.TemplateDatabase))
 	if err != nil {
 		return nil, err
 	}
-	if b.changesSystemSchemas(template) {
+	if changesSystemSchemas(b, template) {
 		return nil, pgerror.NotSupported("copying a database that has its own privileges on a system schema").
 			WithHint("Restore the initial privileges in the template, and change them in the copy.")
 	}
-	if err := b.checkNewDatabaseName(s.Name.Name); err != nil {
+	if err := checkNewDatabaseName(b, s.Name.Name); err != nil {
 		return nil, err
 	}
 	d := catalog.Definition{Class: catalog.DatabaseClass, Name: s.Name.Name}
 	if template == 0 {
-		d.Collation, err = b.databaseCollation(s.Locale)
+		d.Collation, err = types.DatabaseCollation(b, s.Locale)
 	} else {
-		d.Collation, err = b.inheritedCollation(s.Locale, template)
+		d.Collation, err = inheritedCollation(b, s.Locale, template)
 	}
 	if err != nil {
 		return nil, err
@@ -72,15 +63,15 @@ func (b *binder) createDatabase(s *ast.CreateDatabase) (*plan.Plan, error) {
 
 // templateNamed returns the database that CREATE DATABASE copies, or 0 if there is nothing to copy. It fails unless the
 // current role may copy it.
-func (b *binder) templateNamed(name string) (object.OID, error) {
+func templateNamed(b *core.Binder, name string) (object.OID, error) {
 	snap := b.Config.Catalog
 	d := snap.DatabaseNamed(name)
 	notCreatedYet := d == nil && name == catalog.MaintenanceDatabase && name != b.Config.InitialDatabase
-	if name == catalog.EmptyDatabase || name == catalog.TemplateDatabase && !b.templateUsed() || notCreatedYet {
+	if name == catalog.EmptyDatabase || name == catalog.TemplateDatabase && !templateUsed(b) || notCreatedYet {
 		return 0, nil
 	}
-	oid, err := b.databaseNamed(name)
-	switch self := b.actor(); {
+	oid, err := b.DatabaseNamed(name)
+	switch self := b.Actor(); {
 	case !self.Superuser && !self.CreateDB:
 		return 0, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create database")
 	case err != nil:
@@ -93,7 +84,7 @@ func (b *binder) templateNamed(name string) (object.OID, error) {
 
 // inheritedCollation returns the default collation of a template. A copy cannot have another one, because stored expressions
 // and indexes depend on it.
-func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherited *catalog.Collation, err error) {
+func inheritedCollation(b *core.Binder, l ast.Locale, template object.OID) (inherited *catalog.Collation, err error) {
 	snap := b.Config.Catalog
 	if d := snap.Definitions.Get(template); d != nil {
 		inherited = d.Collation
@@ -103,7 +94,7 @@ func (b *binder) inheritedCollation(l ast.Locale, template object.OID) (inherite
 		return pgerror.New(pgerror.InvalidParameterValue, "new %s (%s) is incompatible with the %[1]s of the template database (%[3]s)", what, wanted, has).
 			WithHint("Omit the locale, or specify TEMPLATE template0.")
 	}
-	wanted, err := b.collationOf(l)
+	wanted, err := b.CollationOf(l)
 	if err == nil && wanted != nil && wanted.Tag != has.Tag {
 		return nil, incompatible("collation", wanted.Locale, has.Effective().Locale)
 	}
@@ -124,7 +115,7 @@ func setDatabaseOptions(d *catalog.Definition, o ast.DatabaseOptions) {
 	}
 }
 
-func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*plan.Plan, error) {
+func alterDatabaseOptions(b *core.Binder, oid object.OID, o ast.DatabaseOptions) (*plan.Plan, error) {
 	old := cmp.Or(b.Config.Catalog.Definitions.Get(oid), new(catalog.Definition))
 	next, out := *old, new(plan.ChangeDefinitions)
 	setDatabaseOptions(&next, o)
@@ -141,15 +132,15 @@ func (b *binder) alterDatabaseOptions(oid object.OID, o ast.DatabaseOptions) (*p
 }
 
 // sharedEntry is like catalog.Snapshot.Entry, but ignores the privileges that a database has given to a system schema.
-func (b *binder) sharedEntry(id object.OID, c catalog.ObjectClass) *catalog.Entry {
+func sharedEntry(b *core.Binder, id object.OID, c catalog.ObjectClass) *catalog.Entry {
 	var initial catalog.Snapshot
 	return cmp.Or(b.Config.Catalog.Entries.Get(id), initial.Entry(id, c))
 }
 
 // changesSystemSchemas reports whether a database has its own privileges on a system schema.
-func (b *binder) changesSystemSchemas(database object.OID) bool {
+func changesSystemSchemas(b *core.Binder, database object.OID) bool {
 	for schema, own := range b.Config.Catalog.Entry(database, catalog.DatabaseClass).Columns {
-		if !slices.Equal(own, b.sharedEntry(object.OID(schema), catalog.SchemaClass).ACL) {
+		if !slices.Equal(own, sharedEntry(b, object.OID(schema), catalog.SchemaClass).ACL) {
 			return true
 		}
 	}
@@ -157,14 +148,14 @@ func (b *binder) changesSystemSchemas(database object.OID) bool {
 }
 
 // templateUsed reports whether template1 has other objects or privileges than a new database.
-func (b *binder) templateUsed() bool {
+func templateUsed(b *core.Binder) bool {
 	template := b.Config.Catalog.DatabaseNamed(catalog.TemplateDatabase)
 	if template == nil {
 		return false
 	}
 	snap := b.Config.Catalog.ForDatabase(template.OID)
 	public := snap.Schema("public")
-	if b.changesSystemSchemas(template.OID) {
+	if changesSystemSchemas(b, template.OID) {
 		return true
 	}
 	if public == nil || !slices.Equal(snap.Entry(public.ID, catalog.SchemaClass).ACL, catalog.PublicSchemaACL()) {
@@ -189,25 +180,25 @@ func NewDatabase(name string, owner object.RoleID) *plan.Plan {
 func newDatabase(d catalog.Definition, owner object.RoleID, template object.OID) *plan.Plan {
 	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{d}, Owner: owner}, Template: template}
 	if collation := d.Collation; collation != nil && collation.Tag != "" {
-		out.Notices = []plan.Notice{byteOrderNotice("locale \"" + collation.Locale + "\"")}
+		out.Notices = []plan.Notice{types.ByteOrderNotice("locale \"" + collation.Locale + "\"")}
 	}
 	return &plan.Plan{Tag: "CREATE DATABASE", Root: out}
 }
 
 // alterDatabase binds ALTER DATABASE ... OWNER TO, RENAME TO, and its options.
-func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
-	oid, err := b.databaseNamed(s.Name.Name)
+func alterDatabase(b *core.Binder, s *ast.AlterDatabase) (*plan.Plan, error) {
+	oid, err := b.DatabaseNamed(s.Name.Name)
 	if err != nil {
 		return nil, err
 	}
 	b.Privileges.RequireOwnership(oid, catalog.DatabaseClass)
 	if s.Options != nil {
-		return b.alterDatabaseOptions(oid, *s.Options)
+		return alterDatabaseOptions(b, oid, *s.Options)
 	}
 	if s.Rename != nil {
-		return b.renameDatabase(s.Name.Name, s.Rename.Name)
+		return renameDatabase(b, s.Name.Name, s.Rename.Name)
 	}
-	change, err := b.changeOwner(oid, catalog.DatabaseClass, s.Owner)
+	change, err := b.ChangeOwner(oid, catalog.DatabaseClass, s.Owner)
 	if err != nil {
 		return nil, err
 	}
@@ -217,9 +208,9 @@ func (b *binder) alterDatabase(s *ast.AlterDatabase) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: change}, nil
 }
 
-func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
+func renameDatabase(b *core.Binder, from, to string) (*plan.Plan, error) {
 	snap := b.Config.Catalog
-	switch self, taken := snap.Actor(b.Config.Role), b.checkNewDatabaseName(to); {
+	switch self, taken := snap.Actor(b.Config.Role), checkNewDatabaseName(b, to); {
 	case !self.Superuser && !self.CreateDB:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to rename database")
 	case taken != nil:
@@ -231,13 +222,13 @@ func (b *binder) renameDatabase(from, to string) (*plan.Plan, error) {
 	}
 	next := *snap.DatabaseNamed(from)
 	next.Name = to
-	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}, Settings: b.moveSettings(from, to)}
+	out := &plan.ChangeDefinitions{Change: catalog.DefinitionChange{Set: []catalog.Definition{next}}, Settings: moveSettings(b, from, to)}
 	return &plan.Plan{Tag: "ALTER DATABASE", Root: out}, nil
 }
 
 // moveSettings returns the changes that move per-database settings from one database name to another. If to is
 // empty, the settings are removed.
-func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange) {
+func moveSettings(b *core.Binder, from, to string) (changes []catalog.SettingChange) {
 	for _, s := range b.Config.Catalog.Settings {
 		if s.Database != from {
 			continue
@@ -251,9 +242,9 @@ func (b *binder) moveSettings(from, to string) (changes []catalog.SettingChange)
 }
 
 // dropDatabase binds DROP DATABASE, which also drops every object in the database.
-func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
+func dropDatabase(b *core.Binder, s *ast.DropDatabase) (*plan.Plan, error) {
 	name := s.Name.Name
-	d := dropBuilder{binder: b}
+	d := drop.Builder{Binder: b}
 	of := b.Config.Catalog.DatabaseNamed(name)
 	switch {
 	case name == b.Config.Database:
@@ -261,28 +252,28 @@ func (b *binder) dropDatabase(s *ast.DropDatabase) (*plan.Plan, error) {
 	case of == nil && name == b.Config.InitialDatabase:
 		return nil, pgerror.NotSupported("dropping the initial database")
 	case of == nil && s.IfExists:
-		d.notices = append(d.notices, skipNotice("database %q does not exist", name))
-		return d.plan("DROP DATABASE", false)
+		d.Notices = append(d.Notices, core.SkipNotice("database %q does not exist", name))
+		return d.Plan("DROP DATABASE", false)
 	case of == nil:
 		return nil, pgerror.New(pgerror.InvalidCatalogName, "database \"%s\" does not exist", name)
-	case of.Template != nil && *of.Template && b.actor().Owns(b.Config.Catalog.Entry(of.OID, of.Class)):
+	case of.Template != nil && *of.Template && b.Actor().Owns(b.Config.Catalog.Entry(of.OID, of.Class)):
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot drop a template database")
 	}
 	b.Privileges.RequireOwnership(of.OID, of.Class)
 	b.Config.Catalog = b.Config.Catalog.ForDatabase(of.OID)
-	d.spec.Definitions = append(d.spec.Definitions, of.Ref())
+	d.Spec.Definitions = append(d.Spec.Definitions, of.Ref())
 	for _, schema := range b.Config.Catalog.Schemas.Sorted() {
 		if schema.Database == of.OID {
-			d.addSchema(&schema)
+			d.AddSchema(&schema)
 		}
 	}
 	for _, p := range b.Config.Catalog.Publications() {
-		d.addDefinition(p)
+		d.AddDefinition(p)
 	}
-	p, err := d.plan("DROP DATABASE", true)
+	p, err := d.Plan("DROP DATABASE", true)
 	if err == nil {
 		root := p.Root.(*plan.Drop)
-		root.Settings, root.Notices = b.moveSettings(name, ""), nil // do not list the dropped objects
+		root.Settings, root.Notices = moveSettings(b, name, ""), nil // do not list the dropped objects
 	}
 	return p, err
 }

@@ -4,184 +4,176 @@ import (
 	"context"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/define/attached"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/define/roles"
+	"github.com/ssmr/ssmr/planner/semantics/define/routines"
+	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/define/types"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // Statement binds a DDL statement and returns its plan. Any other statement is bound as by bind.Statement.
 func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Plan, error) {
-	b := &binder{Binder: bind.New(ctx, c)}
-	p, err := b.statement(ctx, stmt)
+	b := &core.Binder{Binder: bind.New(ctx, c)}
+	p, err := statement(ctx, b, stmt)
 	if err == nil {
-		err = b.checkSequencesExist()
+		err = tables.CheckSequencesExist(b)
 	}
 	if err == nil {
-		b.renewReferencedSubtables(p)
+		tables.RenewReferencedSubtables(b, p)
 	}
 	return b.Finish(p, err)
 }
 
-// binder binds DDL statements. It uses the embedded bind.Binder to resolve names and to bind queries and
-// expressions.
-type binder struct {
-	*bind.Binder
-	namedSequences []*ast.Literal          // sequence names used in the statement's defaults
-	newSequences   []*catalog.Definition   // sequences created for serial and identity columns
-	dropping       map[object.TableID]bool // the tables that a DROP statement removes
-	referenced     []*catalog.Table        // the tables that new foreign keys reference
-}
-
-// actor returns the role that executes the statement.
-func (b *binder) actor() *catalog.Actor { return b.Config.Catalog.Actor(b.Config.Role) }
-
-func (b *binder) statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
+func statement(ctx context.Context, b *core.Binder, stmt ast.Statement) (*plan.Plan, error) {
 	switch s := stmt.(type) {
 	case *ast.CreateTable:
-		return b.createTable(ctx, s)
+		return tables.Create(ctx, b, s)
 	case *ast.CreateView:
-		return b.createView(ctx, s)
+		return attached.CreateView(ctx, b, s)
 	case *ast.CreateTableAs:
-		return b.createTableAs(ctx, s)
+		return attached.CreateTableAs(ctx, b, s)
 	case *ast.RefreshView:
-		return b.refreshView(s)
+		return attached.RefreshView(b, s)
 	case *ast.DropTable:
-		return b.dropTable(s)
+		return drop.Table(b, s)
 	case *ast.Truncate:
-		return b.truncate(s)
+		return drop.Truncate(b, s)
 	case *ast.AlterTable:
-		return b.alterTable(ctx, s)
+		return tables.Alter(ctx, b, s)
 	case *ast.CreateIndex:
-		return b.createIndex(ctx, s)
+		return tables.CreateIndex(ctx, b, s)
 	case *ast.RebuildIndexes:
-		return b.rebuildIndexes(ctx, s)
+		return tables.RebuildIndexes(ctx, b, s)
 	case *ast.DropIndex:
-		return b.dropIndex(ctx, s)
+		return tables.DropIndex(ctx, b, s)
 	case *ast.AlterIndex:
-		return b.alterIndex(ctx, s)
+		return tables.AlterIndex(ctx, b, s)
 	case *ast.CreateDatabase:
-		return b.createDatabase(s)
+		return createDatabase(b, s)
 	case *ast.AlterDatabase:
-		return b.alterDatabase(s)
+		return alterDatabase(b, s)
 	case *ast.DropAbsent:
-		notice := skipNotice("%s does not exist", strings.ToLower(s.Kind))
+		notice := core.SkipNotice("%s does not exist", strings.ToLower(s.Kind))
 		return &plan.Plan{Tag: "DROP " + s.Kind, Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 	case *ast.DropDatabase:
-		return b.dropDatabase(s)
+		return dropDatabase(b, s)
 	case *ast.CreateSchema:
-		return b.createSchema(ctx, s)
+		return createSchema(ctx, b, s)
 	case *ast.DropSchema:
-		return b.dropSchema(s)
+		return dropSchema(b, s)
 	case *ast.AlterSchema:
-		return b.alterSchema(ctx, s)
+		return alterSchema(ctx, b, s)
 	case *ast.ReassignOwned:
-		return b.reassignOwned(s)
+		return roles.ReassignOwned(b, s)
 	case *ast.DropOwned:
-		return b.dropOwned(s)
+		return roles.DropOwned(b, s)
 	case *ast.CreateExtension:
-		return b.createExtension(s)
+		return createExtension(b, s)
 	case *ast.MoveExtension:
-		return b.moveExtension(s)
+		return moveExtension(b, s)
 	case *ast.UpdateExtension:
-		return b.updateExtension(s)
+		return updateExtension(b, s)
 	case *ast.DropExtension:
-		return b.dropExtension(s)
+		return dropExtension(b, s)
 	case *ast.CreateEnum:
-		return b.createEnum(s)
+		return types.CreateEnum(b, s)
 	case *ast.CreateComposite:
-		return b.createComposite(s)
+		return types.CreateComposite(b, s)
 	case *ast.CreateCollation:
-		return b.createCollation(s)
+		return types.CreateCollation(b, s)
 	case *ast.AlterCollation:
-		return b.alterCollation(s)
+		return types.AlterCollation(b, s)
 	case *ast.DropCollation:
-		return b.dropCollation(s)
+		return types.DropCollation(b, s)
 	case *ast.CreateStatistics:
-		return b.createStatistics(s)
+		return attached.CreateStatistics(b, s)
 	case *ast.AlterStatistics:
-		return b.alterStatistics(s)
+		return attached.AlterStatistics(b, s)
 	case *ast.DropStatistics:
-		return b.dropStatistics(s)
+		return attached.DropStatistics(b, s)
 	case *ast.CreatePublication:
-		return b.createPublication(s)
+		return attached.CreatePublication(b, s)
 	case *ast.AlterPublication:
-		return b.alterPublication(s)
+		return attached.AlterPublication(b, s)
 	case *ast.DropPublication:
-		return b.dropPublication(s)
+		return attached.DropPublication(b, s)
 	case *ast.CreateDomain:
-		return b.createDomain(s)
+		return types.CreateDomain(b, s)
 	case *ast.AlterDomain:
-		return b.alterDomain(s)
+		return types.AlterDomain(b, s)
 	case *ast.AlterType:
-		return b.alterType(s)
+		return types.Alter(b, s)
 	case *ast.DropType:
-		return b.dropType(s)
+		return types.Drop(b, s)
 	case *ast.CreateRoutine:
-		return b.createRoutine(s)
+		return routines.Create(b, s)
 	case *ast.AlterRoutine:
-		return b.alterRoutine(s)
+		return routines.Alter(b, s)
 	case *ast.DropRoutine:
-		return b.dropRoutine(s)
+		return routines.Drop(b, s)
 	case *ast.CreateAggregate:
-		return b.createAggregate(s)
+		return routines.CreateAggregate(b, s)
 	case *ast.CreateOperator:
-		return b.createOperator(s)
+		return routines.CreateOperator(b, s)
 	case *ast.AlterOperator:
-		return b.alterOperator(s)
+		return routines.AlterOperator(b, s)
 	case *ast.DropOperator:
-		return b.dropOperator(s)
+		return routines.DropOperator(b, s)
 	case *ast.Comment:
-		return b.comment(s)
+		return comment(b, s)
 	case *ast.CreateSequence:
-		return b.createSequence(s)
+		return tables.CreateSequence(b, s)
 	case *ast.DropSequence:
-		return b.dropSequence(s)
+		return drop.Sequence(b, s)
 	case *ast.AlterSequence:
-		return b.alterSequence(s)
+		return tables.AlterSequence(b, s)
 	case *ast.CreatePlacementPolicy:
-		return b.createPolicy(s)
+		return createPolicy(b, s)
 	case *ast.AlterPlacementPolicy:
-		return b.alterPolicy(s)
+		return alterPolicy(b, s)
 	case *ast.Explain:
 		if alter, ok := s.Statement.(*ast.AlterPlacementPolicy); ok {
-			return b.explainAlterPolicy(s, alter)
+			return explainAlterPolicy(b, s, alter)
 		}
 	case *ast.AlterPlacementGroup:
-		return b.alterPlacementGroup(ctx, s)
+		return tables.AlterPlacementGroup(ctx, b, s)
 	case *ast.LimitGroups:
-		return b.limitGroups(s)
+		return tables.LimitGroups(b, s)
 	case *ast.DropPlacementPolicy:
-		return b.dropPolicy(s)
+		return dropPolicy(b, s)
 	case *ast.CreateRowSecurityPolicy:
-		return b.createRowPolicy(ctx, s)
+		return attached.CreateRowPolicy(ctx, b, s)
 	case *ast.AlterRowSecurityPolicy:
-		return b.alterRowPolicy(ctx, s)
+		return attached.AlterRowPolicy(ctx, b, s)
 	case *ast.DropRowSecurityPolicy:
-		return b.dropRowPolicy(ctx, s)
+		return attached.DropRowPolicy(ctx, b, s)
 	case *ast.CreateTrigger:
-		return b.createTrigger(ctx, s)
+		return attached.CreateTrigger(ctx, b, s)
 	case *ast.RenameTrigger:
-		return b.renameTrigger(ctx, s)
+		return attached.RenameTrigger(ctx, b, s)
 	case *ast.DropTrigger:
-		return b.dropTrigger(ctx, s)
+		return attached.DropTrigger(ctx, b, s)
 	case *ast.CreateRole:
-		return b.createRole(s)
+		return roles.Create(b, s)
 	case *ast.AlterSettings:
-		return b.alterSettings(s)
+		return roles.AlterSettings(b, s)
 	case *ast.AlterRole:
-		return b.alterRole(s)
+		return roles.Alter(b, s)
 	case *ast.DropRole:
-		return b.dropRole(s)
+		return roles.Drop(b, s)
 	case *ast.GrantRole:
-		return b.grantRole(s)
+		return roles.GrantRole(b, s)
 	case *ast.Grant:
-		return b.grant(s)
+		return roles.Grant(b, s)
 	case *ast.AlterDefaults:
-		return b.alterDefaultPrivileges(s)
+		return roles.AlterDefaultPrivileges(b, s)
 	case *ast.AlterPartition:
-		return b.alterPartition(s)
+		return alterPartition(b, s)
 	}
 	return b.Statement(ctx, stmt)
 }

@@ -8,10 +8,22 @@
 // applies it only if those versions are still current. Binding also determines the privileges that the statement
 // requires and the objects that depend on a dropped object.
 //
-// Internally, a tableBuilder builds a table descriptor from column and constraint definitions, and a tableAlterer
-// applies ALTER TABLE actions to a copy of an existing descriptor.
+// # Layers
 //
-// The storage key of a table (catalog.Table.PrimaryKey) identifies its rows. It is usually the declared primary
-// key. A table without a usable primary key gets a hidden uuid column as its storage key, and any declared primary
-// key is enforced by a unique index. Changing the storage key requires reinserting every row.
+// This package dispatches the statements, and binds those for databases, schemas, extensions, comments and placement policies.
+// The others have a package for each kind of object. Each imports only those above it in this list, which tests/imports enforces.
+//
+//	core      the Binder, and the parsing of options, names and roles
+//	depend    the objects that depend on an object
+//	tables    tables with their columns, constraints, indexes, sequences, subtables and placement
+//	drop      DROP with its cascades, and TRUNCATE
+//	routines  functions, procedures, aggregates and operators
+//	attached  views, triggers, row security policies, statistics objects and publications
+//	types     enums, domains, composite types and collations
+//	roles     roles, privileges and owners
+//
+// # Adding a statement
+//
+// Parse it in planner/syntax/dialect, bind it in the package of its object, and add its case to define.go. An action of ALTER TABLE
+// has its case in tables.Alterer.applyAction instead. Add a script to testdata, which shows the changes to the catalog.
 package define

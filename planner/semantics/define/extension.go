@@ -2,7 +2,6 @@ package define
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -13,11 +12,15 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/define/routines"
+	"github.com/ssmr/ssmr/planner/semantics/define/types"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // createExtension binds CREATE EXTENSION.
-func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
+func createExtension(b *core.Binder, s *ast.CreateExtension) (*plan.Plan, error) {
 	out := &plan.ChangeDefinitions{}
 	p := &plan.Plan{Tag: "CREATE EXTENSION", Root: out}
 	if b.Config.Catalog.Extension(s.Name.Name) != nil {
@@ -35,7 +38,7 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if err := b.Config.Catalog.Cluster.Require(x.Feature, "extension %s", x.Name); err != nil {
 		return nil, err
 	}
-	if x.Untrusted && !b.actor().Superuser {
+	if x.Untrusted && !b.Actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")
 	}
@@ -43,11 +46,11 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 	if s.Schema != nil {
 		name.Schema = s.Schema.Name
 	}
-	schema, err := b.creationSchema(name)
+	schema, err := b.CreationSchema(name)
 	if err != nil {
 		return nil, bind.WithoutPosition(err)
 	}
-	if err := b.checkExtensionNames(x.Name, schema); err != nil {
+	if err := checkExtensionNames(b, x.Name, schema); err != nil {
 		return nil, err
 	}
 	b.Privileges.Require(catalog.RequiredPrivilege{OID: b.Config.Catalog.DatabaseOID(), Class: catalog.DatabaseClass, Rights: privilege.Create})
@@ -58,48 +61,26 @@ func (b *binder) createExtension(s *ast.CreateExtension) (*plan.Plan, error) {
 
 // checkExtensionNames fails if the name of one of an extension's types is taken in a schema, or if the extension would hide a
 // routine there.
-func (b *binder) checkExtensionNames(extension string, schema object.OID) error {
+func checkExtensionNames(b *core.Binder, extension string, schema object.OID) error {
 	for d := range b.Config.Catalog.Definitions.Values() {
 		isNamesake := d.Routine != nil && d.Schema == schema && bind.ExtensionOfFunction(d.Routine.Name) == extension
-		if isNamesake && hasBuiltinSignature(d.Routine) && !b.Names.MayReplaceExtensionFunction(d) {
-			return pgerror.New(duplicateFunction, "function %q already exists with same argument types", d.Routine.Name)
+		if isNamesake && routines.HasBuiltinSignature(d.Routine) && !b.Names.MayReplaceExtensionFunction(d) {
+			return pgerror.New(routines.DuplicateFunction, "function %q already exists with same argument types", d.Routine.Name)
 		}
 	}
 	for _, t := range datum.ExtensionTypes() {
 		if t.Extension() != extension {
 			continue
 		}
-		if err := b.checkNewTypeName(&catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
+		if err := types.CheckNewTypeName(b, &catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: t.Name()}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// hiddenByExtension reports whether d is a routine that the current role cannot create, because an extension in its schema
-// has a function with its signature. A superuser may replace that function, as in PostgreSQL.
-func (b *binder) hiddenByExtension(d *catalog.Definition) bool {
-	if d.Routine == nil {
-		return false
-	}
-	schema, ok := b.Names.ExtensionSchemaOf(d.Routine.Name)
-	if !ok || schema != d.Schema || b.actor().Superuser {
-		return false
-	}
-	return hasBuiltinSignature(d.Routine)
-}
-
-func hasBuiltinSignature(r *catalog.Routine) bool {
-	if r.Name == string(catalog.ModDateTime) { // expressions cannot call a trigger function, so builtinFunctions omits it
-		return len(r.InputTypes()) == 0
-	}
-	return slices.ContainsFunc(builtinFunctions("", r.Name), func(f supportFunction) bool {
-		return slices.EqualFunc(f.args, r.InputTypes(), sameType)
-	})
-}
-
 // moveExtension binds ALTER EXTENSION ... SET SCHEMA. The members of an extension take their schema from its definition.
-func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
+func moveExtension(b *core.Binder, s *ast.MoveExtension) (*plan.Plan, error) {
 	if err := b.Config.Catalog.Cluster.Require(format.MovedExtensions, "ALTER EXTENSION ... SET SCHEMA"); err != nil {
 		return nil, err
 	}
@@ -111,14 +92,14 @@ func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
 	if d.Schema == catalog.CatalogSchema {
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q does not support SET SCHEMA", d.Name)
 	}
-	schema, err := b.setSchemaTarget("extension", d.FullName(), s.Schema.Name)
+	schema, err := b.SetSchemaTarget("extension", d.FullName(), s.Schema.Name)
 	if err != nil {
 		return nil, err
 	}
 	b.Privileges.RequireSchema(schema.ID, privilege.Create)
 	out := &plan.ChangeDefinitions{}
 	if schema.ID != d.Schema {
-		if err := b.checkExtensionNames(d.Name, schema.ID); err != nil {
+		if err := checkExtensionNames(b, d.Name, schema.ID); err != nil {
 			return nil, err
 		}
 		moved := *d
@@ -129,7 +110,7 @@ func (b *binder) moveExtension(s *ast.MoveExtension) (*plan.Plan, error) {
 }
 
 // updateExtension binds ALTER EXTENSION ... UPDATE. Each extension has one version, so there is nothing to do.
-func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
+func updateExtension(b *core.Binder, s *ast.UpdateExtension) (*plan.Plan, error) {
 	name := s.Name.Name
 	d, x := b.Config.Catalog.Extension(name), bundled.Named(name)
 	if d == nil || x == nil {
@@ -144,22 +125,14 @@ func (b *binder) updateExtension(s *ast.UpdateExtension) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "ALTER EXTENSION", Root: &plan.ChangeDefinitions{Notices: []plan.Notice{notice}}}, nil
 }
 
-// rejectExtensionType fails if d belongs to an extension, because the oracle stores nothing about such types.
-func rejectExtensionType(d *catalog.Definition, statement string) error {
-	if d.Extension() != "" {
-		return pgerror.NotSupported("%s %s, which belongs to an extension,", statement, d.Name)
-	}
-	return nil
-}
-
 // dropExtension binds DROP EXTENSION.
-func (b *binder) dropExtension(s *ast.DropExtension) (*plan.Plan, error) {
-	d := dropBuilder{binder: b}
+func dropExtension(b *core.Binder, s *ast.DropExtension) (*plan.Plan, error) {
+	d := drop.Builder{Binder: b}
 	for _, name := range s.Names {
 		x := b.Config.Catalog.Extension(name.Name)
 		switch {
 		case x == nil && s.IfExists:
-			d.notices = append(d.notices, skipNotice("extension %q does not exist", name.Name))
+			d.Notices = append(d.Notices, core.SkipNotice("extension %q does not exist", name.Name))
 			continue
 		case x == nil:
 			return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", name.Name)
@@ -167,7 +140,7 @@ func (b *binder) dropExtension(s *ast.DropExtension) (*plan.Plan, error) {
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "extension %q cannot be dropped", name.Name)
 		}
 		b.Privileges.RequireOwnership(x.OID, x.Class)
-		d.addDefinition(x)
+		d.AddDefinition(x)
 	}
-	return d.plan("DROP EXTENSION", s.Cascade)
+	return d.Plan("DROP EXTENSION", s.Cascade)
 }

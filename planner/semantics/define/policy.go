@@ -1,10 +1,8 @@
 package define
 
 import (
-	"context"
 	"encoding/hex"
 	"maps"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -12,16 +10,18 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/define/tables"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // createPolicy binds CREATE PLACEMENT POLICY.
-func (b *binder) createPolicy(s *ast.CreatePlacementPolicy) (*plan.Plan, error) {
+func createPolicy(b *core.Binder, s *ast.CreatePlacementPolicy) (*plan.Plan, error) {
 	b.Privileges.RequireRole(catalog.Admin)
-	if b.isBuiltinPolicy(s.Name.Name) {
+	if isBuiltinPolicy(b, s.Name.Name) {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name).WithDetail("It is built in.")
 	}
-	if b.findPluginPolicy(s.Name.Name) != nil {
+	if tables.FindPluginPolicy(b, s.Name.Name) != nil {
 		return nil, pgerror.New(pgerror.DuplicateObject, "placement policy %q already exists", s.Name.Name)
 	}
 	p := catalog.PlacementPolicy{Name: s.Name.Name}
@@ -35,9 +35,9 @@ func (b *binder) createPolicy(s *ast.CreatePlacementPolicy) (*plan.Plan, error) 
 }
 
 // alterPolicy binds ALTER PLACEMENT POLICY.
-func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
+func alterPolicy(b *core.Binder, s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 	b.Privileges.RequireRole(catalog.Admin)
-	base, err := b.existingPolicy(s.Name)
+	base, err := existingPolicy(b, s.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 		p.SHA256 = "" // the checksum belonged to the previous plugin
 	}
 	if s.Reset {
-		err = eachOption(s.Options, func(o *optionItem) error {
+		err = core.EachOption(s.Options, func(o *core.OptionItem) error {
 			switch o.Name {
 			case "sha256":
 				p.SHA256 = ""
@@ -71,11 +71,11 @@ func (b *binder) alterPolicy(s *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 }
 
 // explainAlterPolicy binds EXPLAIN ALTER PLACEMENT POLICY, which needs the same privileges as the statement itself.
-func (b *binder) explainAlterPolicy(s *ast.Explain, alter *ast.AlterPlacementPolicy) (*plan.Plan, error) {
+func explainAlterPolicy(b *core.Binder, s *ast.Explain, alter *ast.AlterPlacementPolicy) (*plan.Plan, error) {
 	if s.Analyze {
 		return nil, pgerror.NotSupported("EXPLAIN ANALYZE of ALTER PLACEMENT POLICY").WithHint("EXPLAIN without ANALYZE tries the new version and changes nothing.")
 	}
-	p, err := b.Explain(s, func() (*plan.Plan, error) { return b.alterPolicy(alter) })
+	p, err := b.Explain(s, func() (*plan.Plan, error) { return alterPolicy(b, alter) })
 	if err == nil {
 		p.Root.(*plan.Explain).NoCosts = true
 	}
@@ -83,10 +83,10 @@ func (b *binder) explainAlterPolicy(s *ast.Explain, alter *ast.AlterPlacementPol
 }
 
 // dropPolicy binds DROP PLACEMENT POLICY. The oracle checks whether any table still uses the policy.
-func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
+func dropPolicy(b *core.Binder, s *ast.DropPlacementPolicy) (*plan.Plan, error) {
 	b.Privileges.RequireRole(catalog.Admin)
 	out := &plan.ChangePlacementPolicy{Change: catalog.PlacementPolicyChange{Policy: catalog.PlacementPolicy{Name: s.Name.Name}, Drop: true}}
-	base, err := b.existingPolicy(s.Name)
+	base, err := existingPolicy(b, s.Name)
 	switch e := pgerror.As(err); {
 	case s.IfExists && e != nil && e.Code == pgerror.UndefinedObject:
 		out.Missing = true
@@ -98,51 +98,17 @@ func (b *binder) dropPolicy(s *ast.DropPlacementPolicy) (*plan.Plan, error) {
 	return &plan.Plan{Tag: "DROP PLACEMENT POLICY", Root: out}, nil
 }
 
-func (b *binder) isBuiltinPolicy(policy string) bool {
-	return b.isReplicatedPolicy(policy) || b.isAutoPolicy(policy) || b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
-}
-
-// pluginGovernors is an optional interface of bind.PlacementPolicies.
-type pluginGovernors interface {
-	// PluginMayGovern reports whether the plugin of a placement would decide the limits and the nodes of the placement groups of t.
-	PluginMayGovern(ctx context.Context, t *catalog.Table, p *catalog.Placement) bool
-}
-
-// requireAdminForGovernor keeps an ordinary role from taking nodes through a plugin. Once an administrator has given the policy to
-// one of the role's tables, its migrations may use the policy too.
-func (b *binder) requireAdminForGovernor(ctx context.Context, t *catalog.Table, p *catalog.Placement) {
-	snap := b.Config.Catalog
-	actor := snap.Actor(b.Config.Role)
-	plugins, ok := b.Config.PlacementPolicies.(pluginGovernors)
-	if !ok || actor.Superuser {
-		return
-	}
-	for other := range snap.Tables.Values() {
-		if other.Placement.Policy == p.Policy && actor.Owns(snap.Entry(other.OID, catalog.TableClass)) {
-			return
-		}
-	}
-	if plugins.PluginMayGovern(ctx, t, p) {
-		b.Privileges.RequireRole(catalog.Admin)
-	}
-}
-
-// findPluginPolicy returns the named placement policy that a plugin implements, or nil if there is none.
-func (b *binder) findPluginPolicy(name string) *catalog.PlacementPolicy {
-	all := b.Config.Catalog.Policies
-	if i := slices.IndexFunc(all, func(p catalog.PlacementPolicy) bool { return p.Name == name }); i >= 0 {
-		return &all[i]
-	}
-	return nil
+func isBuiltinPolicy(b *core.Binder, policy string) bool {
+	return tables.IsReplicatedPolicy(b, policy) || tables.IsAutoPolicy(b, policy) || b.Config.PlacementPolicies != nil && b.Config.PlacementPolicies.Builtin(policy)
 }
 
 // existingPolicy looks up a placement policy that the statement alters or drops. Built-in policies are rejected.
-func (b *binder) existingPolicy(name ast.Ident) (*catalog.PlacementPolicy, error) {
-	if b.isBuiltinPolicy(name.Name) {
+func existingPolicy(b *core.Binder, name ast.Ident) (*catalog.PlacementPolicy, error) {
+	if isBuiltinPolicy(b, name.Name) {
 		return nil, pgerror.New(pgerror.WrongObjectType, "placement policy %q is built in", name.Name).
 			WithDetail("Only policies created with CREATE PLACEMENT POLICY can be altered or dropped.")
 	}
-	if p := b.findPluginPolicy(name.Name); p != nil {
+	if p := tables.FindPluginPolicy(b, name.Name); p != nil {
 		return p, nil
 	}
 	return nil, pgerror.New(pgerror.UndefinedObject, "placement policy %q does not exist", name.Name)
@@ -160,27 +126,27 @@ func setPlugin(p *catalog.PlacementPolicy, l *ast.Literal) error {
 
 // setPolicyOptions merges options into those of a placement policy. It may modify p.Options in place.
 func setPolicyOptions(p *catalog.PlacementPolicy, list []ast.Option) error {
-	return eachOption(list, func(o *optionItem) (err error) {
+	return core.EachOption(list, func(o *core.OptionItem) (err error) {
 		switch o.Name {
 		case "sha256":
-			p.SHA256 = strings.ToLower(o.text)
+			p.SHA256 = strings.ToLower(o.Text)
 			if sum, err := hex.DecodeString(p.SHA256); err != nil || len(sum) != 32 {
-				return o.errInvalid("").WithHint("A SHA-256 checksum has 64 hexadecimal digits.")
+				return o.ErrInvalid("").WithHint("A SHA-256 checksum has 64 hexadecimal digits.")
 			}
 		case "plain_text":
-			p.PlainText, err = o.bool()
+			p.PlainText, err = o.Bool()
 		default:
 			if p.Options == nil {
 				p.Options = make(map[string]string)
 			}
-			p.Options[o.Name] = o.text
+			p.Options[o.Name] = o.Text
 		}
 		return err
 	})
 }
 
 // alterPartition binds ALTER PARTITION.
-func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
+func alterPartition(b *core.Binder, s *ast.AlterPartition) (*plan.Plan, error) {
 	b.Privileges.RequireRole(catalog.Admin)
 	n, err := strconv.ParseUint(s.Partition.Text, 10, 32)
 	p := b.Config.Catalog.Partition(object.PartitionID(n))
@@ -189,28 +155,28 @@ func (b *binder) alterPartition(s *ast.AlterPartition) (*plan.Plan, error) {
 			WithHint("Use SELECT partition FROM ssmr.partitions to list the partitions.").At(s.Partition.Position())
 	}
 	limits := p.PartitionLimits
-	change := func(o *optionItem) error { return setPartitionLimit(&limits, o) }
+	change := func(o *core.OptionItem) error { return setPartitionLimit(&limits, o) }
 	if s.Reset {
-		change = func(o *optionItem) error { return resetPartitionLimit(&limits, o) }
+		change = func(o *core.OptionItem) error { return resetPartitionLimit(&limits, o) }
 	}
-	if err := eachOption(s.Options, change); err != nil {
+	if err := core.EachOption(s.Options, change); err != nil {
 		return nil, err
 	}
 	return &plan.Plan{Tag: "ALTER PARTITION",
 		Root: &plan.ChangePartition{Change: catalog.PartitionChange{Partition: p.ID, Base: &p.PartitionLimits, Limits: limits}}}, nil
 }
 
-func setPartitionLimit(l *catalog.PartitionLimits, o *optionItem) (err error) {
+func setPartitionLimit(l *catalog.PartitionLimits, o *core.OptionItem) (err error) {
 	switch o.Name {
 	case "labels":
-		l.Labels, err = o.labels()
+		l.Labels, err = tables.Labels(o)
 	case "require":
-		l.Require, err = o.labels()
+		l.Require, err = tables.Labels(o)
 	case "capacity":
-		l.Capacity, err = o.bytes()
+		l.Capacity, err = o.Bytes()
 	case "accepting":
 		var accepting bool
-		accepting, err = o.bool()
+		accepting, err = o.Bool()
 		l.Closed = !accepting
 	default:
 		err = unknownPartitionOption(o)
@@ -218,7 +184,7 @@ func setPartitionLimit(l *catalog.PartitionLimits, o *optionItem) (err error) {
 	return err
 }
 
-func resetPartitionLimit(l *catalog.PartitionLimits, o *optionItem) error {
+func resetPartitionLimit(l *catalog.PartitionLimits, o *core.OptionItem) error {
 	switch o.Name {
 	case "labels":
 		l.Labels = nil
@@ -234,6 +200,6 @@ func resetPartitionLimit(l *catalog.PartitionLimits, o *optionItem) error {
 	return nil
 }
 
-func unknownPartitionOption(o *optionItem) error {
-	return o.errUnknown().WithHint("Valid partition options are require, labels, capacity and accepting.")
+func unknownPartitionOption(o *core.OptionItem) error {
+	return o.ErrUnknown().WithHint("Valid partition options are require, labels, capacity and accepting.")
 }

@@ -46,6 +46,7 @@ func NewEstimator(p *core.Planner, t *catalog.Table) *Estimator {
 	return &Estimator{planner: p, table: t, Rows: estimate.TableRows(p, t), Stats: estimate.Statistics(p, t)}
 }
 
+// Access estimates the rows that a reads.
 func (e *Estimator) Access(a *plan.Access) float64 {
 	switch {
 	case a.Entries != nil:
@@ -62,6 +63,7 @@ func (e *Estimator) Access(a *plan.Access) float64 {
 	return e.keys(a, nil)
 }
 
+// Lookup estimates the rows that l finds.
 func (e *Estimator) Lookup(l *plan.IndexLookup) (found float64) {
 	if l.Or != nil {
 		for _, one := range l.Or {

@@ -126,6 +126,7 @@ func EstimateScanRows(p *core.Planner, s *plan.Scan) float64 {
 	return rows
 }
 
+// DefaultSelectivity returns the fraction of rows that are assumed to satisfy conds, if there are no statistics.
 func DefaultSelectivity(conds []normalize.Condition) float64 {
 	selectivity := 1.0
 	for _, c := range conds {

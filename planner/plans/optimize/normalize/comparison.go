@@ -37,6 +37,7 @@ var negatedOperators = map[string]string{
 	"=": "<>", "<>": "=", "<": ">=", ">=": "<", ">": "<=", "<=": ">", IsNull: IsNotNull, IsNotNull: IsNull,
 }
 
+// CommuteOperator returns the comparison that gives the same result with the operands swapped.
 func CommuteOperator(op string) string {
 	switch op {
 	case "<":

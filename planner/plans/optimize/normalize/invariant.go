@@ -15,6 +15,7 @@ type Invariance struct {
 	bound   []*expr.Param // the outer parameters that are set within the relation
 }
 
+// Relation reports whether r is invariant.
 func (v *Invariance) Relation(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Table:

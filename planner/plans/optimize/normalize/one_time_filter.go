@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
+// IsOneTimeFilter reports whether x has the same value for all rows, so that it can be evaluated before any is read.
 func IsOneTimeFilter(p *core.Planner, x expr.Expr) bool {
 	return IsRuntimeConstant(x) && NoVolatileSubquery(p, x)
 }

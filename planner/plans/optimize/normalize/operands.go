@@ -133,6 +133,7 @@ func ReadsOnly(x expr.Expr, column *expr.Column) bool {
 	return only
 }
 
+// UsesParams reports whether x contains one of params.
 func UsesParams(x expr.Expr, params []*expr.Param) bool {
 	found := false
 	expr.Walk(x, func(x expr.Expr) bool {
@@ -165,6 +166,7 @@ func IsMovable(cond expr.Expr) bool {
 	return expr.VolatilityOf(cond) != expr.Volatile && (!expr.HasSubquery(cond) || CanPushDown(cond))
 }
 
+// TypesOf returns the type of each expression.
 func TypesOf(list ...expr.Expr) []datum.Type {
 	out := make([]datum.Type, len(list))
 	for i, x := range list {

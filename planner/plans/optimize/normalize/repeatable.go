@@ -54,6 +54,7 @@ func ReadsChangingSetting(p *core.Planner, x expr.Expr) bool {
 	return expr.CallsSessionFunction(x, "current_setting") || expr.HasRoutine(x) && expr.VolatilityOf(x) != expr.Immutable
 }
 
+// RelationRepeatable is like Repeatable, for a relation.
 func RelationRepeatable(p *core.Planner, r logical.Relation) bool {
 	switch r := r.(type) {
 	case nil:

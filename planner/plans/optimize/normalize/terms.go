@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 )
 
+// Conjuncts returns the terms of a conjunction.
 func Conjuncts(e expr.Expr) []expr.Expr {
 	if and, ok := e.(*expr.And); ok {
 		return and.Args
@@ -26,11 +27,13 @@ func FoldedConjuncts(p *core.Planner, e expr.Expr) ([]expr.Expr, error) {
 	return Conjuncts(e), nil
 }
 
+// AlwaysTrue reports whether e is the constant true.
 func AlwaysTrue(e expr.Expr) bool {
 	c, ok := e.(*expr.Const)
 	return ok && c.Value.Bool()
 }
 
+// NeverTrue reports whether e is the constant false or NULL.
 func NeverTrue(e expr.Expr) bool {
 	c, ok := e.(*expr.Const)
 	return ok && (c.Value.IsNull() || !c.Value.Bool())
@@ -52,6 +55,7 @@ func AllOf(p *core.Planner, conds []Condition) (expr.Expr, error) {
 	return expr.NewAndInterruptible(p.Folder.Interrupt, OrderTermsByCost(p, list))
 }
 
+// ContainsCondition reports whether one of conds is x.
 func ContainsCondition(conds []Condition, x expr.Expr) bool {
 	for _, c := range conds {
 		if expr.Same(c.Expr, x) {

@@ -12,27 +12,32 @@ import (
 // IsVolatileCTE reports whether a WITH query calls a volatile function in any clause, relation or subquery. The WITH queries
 // that it references do not count, because a volatile one runs once for all its readers.
 func IsVolatileCTE(p *core.Planner, w *logical.CTE) bool {
-	s := VolatileSearch(p)
-	return s.Query(w.Query) || s.Query(w.Base) || s.Query(w.Step)
+	s := newVolatileSearch(p)
+	return s.query(w.Query) || s.query(w.Base) || s.query(w.Step)
 }
 
 // CallsVolatile reports whether reading a relation calls a volatile function in any clause, relation or subquery.
-func CallsVolatile(p *core.Planner, r logical.Relation) bool { return VolatileSearch(p).relation(r) }
+func CallsVolatile(p *core.Planner, r logical.Relation) bool { return newVolatileSearch(p).relation(r) }
 
 // NoVolatileSubquery reports whether none of the subqueries in x calls a volatile function.
 func NoVolatileSubquery(p *core.Planner, x expr.Expr) bool {
-	return !expr.HasSubquery(x) || !VolatileSearch(p).subqueries(x)
+	return !expr.HasSubquery(x) || !newVolatileSearch(p).subqueries(x)
 }
 
 // HasEffect reports whether running q may write, lock rows or change the state of the session. The data-modifying WITH queries
 // that it references do not count, because they run in any case.
 func HasEffect(p *core.Planner, q *logical.Select) bool {
-	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.Query(q)
+	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.query(q)
 }
 
 // SubqueriesHaveEffect is like HasEffect for the subqueries of x.
 func SubqueriesHaveEffect(p *core.Planner, x expr.Expr) bool {
 	return volatileSearch{planner: p, effects: true, visited: map[int]bool{}}.subqueries(x)
+}
+
+// QueryCallsVolatile is like CallsVolatile, for a query.
+func QueryCallsVolatile(p *core.Planner, q *logical.Select) bool {
+	return newVolatileSearch(p).query(q)
 }
 
 // volatileSearch looks for a call of a volatile function. Its methods report whether they have found one.
@@ -43,11 +48,11 @@ type volatileSearch struct {
 	visited map[int]bool // subqueries, by number; one can appear in many expressions
 }
 
-func VolatileSearch(p *core.Planner) volatileSearch {
+func newVolatileSearch(p *core.Planner) volatileSearch {
 	return volatileSearch{planner: p, visited: map[int]bool{}}
 }
 
-func (s volatileSearch) Query(q *logical.Select) bool {
+func (s volatileSearch) query(q *logical.Select) bool {
 	return q != nil && (clauseMayChange(q, s.expr) || s.relation(q.From))
 }
 
@@ -60,13 +65,13 @@ func (s volatileSearch) relation(r logical.Relation) bool {
 	case *logical.ComputedRows:
 		return s.stage(r.Stage)
 	case *logical.Subquery:
-		return s.Query(r.Query)
+		return s.query(r.Query)
 	case *logical.SetOperation:
-		return s.effects && r.Locks != nil || s.Query(r.Left) || s.Query(r.Right)
+		return s.effects && r.Locks != nil || s.query(r.Left) || s.query(r.Right)
 	case *logical.Windows:
-		return s.Query(r.Query) || slices.ContainsFunc(r.Windows, s.window)
+		return s.query(r.Query) || slices.ContainsFunc(r.Windows, s.window)
 	case *logical.WithScope:
-		return s.Query(r.Query) || slices.ContainsFunc(r.With, func(w *logical.CTE) bool { return w.Volatile })
+		return s.query(r.Query) || slices.ContainsFunc(r.With, func(w *logical.CTE) bool { return w.Volatile })
 	case *logical.Join:
 		return s.relation(r.Left) || s.relation(r.Right) || s.expr(r.On)
 	}
@@ -110,7 +115,7 @@ func (s volatileSearch) subqueries(x expr.Expr) bool {
 		}
 		s.visited[sub.Number] = true
 		e := s.planner.Subqueries[sub.Number]
-		return s.effects && e.HasEffect || !s.effects && s.Query(e.Query)
+		return s.effects && e.HasEffect || !s.effects && s.query(e.Query)
 	})
 }
 

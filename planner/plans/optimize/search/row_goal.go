@@ -529,7 +529,7 @@ func goalFor(l *transform.Leaf, base logical.ColumnID) *logical.Goal {
 
 // withGoal returns a copy of q with the given goal. It returns q itself if the goal is nil or does not apply.
 func withGoal(p *core.Planner, q *logical.Select, goal *logical.Goal) *logical.Select {
-	if goal == nil || q.Limit != nil || normalize.VolatileSearch(p).Query(q) {
+	if goal == nil || q.Limit != nil || normalize.QueryCallsVolatile(p, q) {
 		return q
 	}
 	if len(goal.Order) > 0 && len(q.Order) > 0 {

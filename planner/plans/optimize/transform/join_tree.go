@@ -383,6 +383,7 @@ func TableOf(n Node) *logical.Table {
 	return nil
 }
 
+// IsSingleRelation reports whether tree has exactly one relation.
 func IsSingleRelation(tree Node) bool { return len(slices.Collect(tree.Relations().Each)) == 1 }
 
 // MaxReorderedRelations is the maximum number of relations that are reordered by size. Larger joins keep the order

@@ -83,6 +83,7 @@ func extremeRowQuery(q *logical.Select) *logical.Select {
 	return &logical.Select{Order: order, Limit: &plan.Limit{Count: normalize.OneRow()}}
 }
 
+// CanEvaluateTwice reports whether a second evaluation of x is cheap and gives the same value.
 func CanEvaluateTwice(x expr.Expr) bool {
 	return expr.VolatilityOf(x) != expr.Volatile && !expr.HasSubquery(x)
 }
@@ -207,6 +208,7 @@ func startsWithOrder(q *logical.Select, order []logical.SortKey) bool {
 	})
 }
 
+// IsMinOrMax reports whether a is a call of min or max.
 func IsMinOrMax(a *expr.Aggregate) bool {
 	return (a.Fn.Name == "min" || a.Fn.Name == "max") && !a.IsUserDefined() && a.Filter == nil && len(a.OrderBy) == 0
 }

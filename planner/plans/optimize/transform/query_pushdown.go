@@ -243,4 +243,5 @@ func PushIntoSetOperation(p *core.Planner, r *logical.SetOperation, cond expr.Ex
 	return &out, nil
 }
 
+// IsUnionAll reports whether r is a UNION ALL.
 func IsUnionAll(r *logical.SetOperation) bool { return r.Op == plan.Union && r.All }

@@ -267,6 +267,7 @@ func hasSideEffects(p *core.Planner, r logical.Relation) bool {
 	return normalize.CallsVolatile(p, r) || LocksRows(r)
 }
 
+// LocksRows reports whether r has a locking clause.
 func LocksRows(r logical.Relation) bool {
 	switch r := r.(type) {
 	case *logical.Table:

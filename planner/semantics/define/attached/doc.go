@@ -1,0 +1,3 @@
+// Package attached binds the DDL of objects that are defined over tables: views, triggers, row security policies, statistics objects
+// and publications.
+package attached

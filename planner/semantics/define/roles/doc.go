@@ -1,0 +1,2 @@
+// Package roles binds the statements for roles, memberships, privileges and owners.
+package roles

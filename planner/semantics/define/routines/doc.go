@@ -1,0 +1,2 @@
+// Package routines binds the DDL of functions, procedures, aggregates and operators.
+package routines
