@@ -95,6 +95,8 @@ func (x *attempt) report(f func(*twophase.Attempt)) {
 	var buf [8]twophase.Step
 	x.mu.Lock()
 	f(x.protocol)
+	// This node's view contradicts a participant's log, so it sends no decision. Unregistering lets recovery decide from the logs
+	// alone.
 	if err := x.protocol.Err(); err != nil {
 		x.unregister()
 		x.mu.Unlock()
@@ -261,6 +263,8 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 		} else if wait && (p != x.participants[0] || b.LocksTables && b.Continues) {
 			lockTimeout = rpc.LockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
 		}
+		// The time is taken before the send, because no recovery can commit the transaction earlier. A pause during the call then
+		// counts toward mayBeForgotten.
 		if !b.More {
 			s.askedToVote = x.c.cfg.Clock.Now()
 		}
@@ -276,6 +280,7 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 			return chunksResult{lost: true, err: err}
 		case err != nil:
 			return chunksResult{verdict: no, err: err}
+		// The participant no longer has the command's outcome, which may have been a yes vote. This counts as a lost reply.
 		case vote.Rejection != nil && vote.Rejection.Reason == command.Expired:
 			return chunksResult{lost: true, err: &client.NoResponseError{Partition: p, Unknown: true, Cause: client.ErrOutcomeExpired}}
 		case !vote.Yes() && planted.Is(planted.MissingPrepare) && p != x.participants[0]:
@@ -329,6 +334,7 @@ func (x *attempt) voted(p object.PartitionID, v twophase.Vote, vote *command.Vot
 	x.report(func(a *twophase.Attempt) {
 		s := x.stateOf(p)
 		s.vote, s.err = vote, err
+		// The timestamp is raised before the vote is counted, because the last yes vote starts the Commit steps, which carry it.
 		if vote != nil {
 			x.timestamp = max(x.timestamp, vote.Timestamp)
 		}
@@ -353,6 +359,8 @@ const resolveRetryDelay = 200 * time.Millisecond
 func (x *attempt) resolve(p object.PartitionID) {
 	ctx, cancel := context.WithTimeout(x.c.client.Tasks.Context(), resolveTimeout)
 	defer cancel()
+	// Only the caller stops waiting, with an unknown outcome. The loop continues, because the prepared participants keep their
+	// locks until some node decides.
 	late := time.AfterFunc(x.c.cfg.GracePeriod, x.releaseCaller)
 	defer late.Stop()
 	for ctx.Err() == nil {
@@ -371,6 +379,8 @@ func (x *attempt) resolve(p object.PartitionID) {
 			}
 		}
 		x.report(func(a *twophase.Attempt) {
+			// A prepared participant reports the timestamp of its vote, and a committed one that of the commit. Every recovering
+			// node therefore arrives at the timestamp that the coordinator would have chosen.
 			x.timestamp = max(x.timestamp, resolution.Timestamp)
 			a.Resolved(p, resolution.State)
 		})
@@ -408,6 +418,7 @@ func (x *attempt) await(ctx context.Context) ([]*command.Vote, error) {
 	case <-x.decided:
 	case <-x.stuck:
 	}
+	// The result comes from the protocol's state and not from the channel, because a decision may have followed releaseCaller.
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if err := x.protocol.Err(); err != nil {

@@ -30,9 +30,12 @@ const bulkLoadLockTimeout = 3 * rpc.LockHolderTimeout
 // participants stage the loaded rows concurrently. Finally, each participant receives a last command that prepares
 // it. Until those last commands are sent, the transaction cannot commit, whatever the outcome of the earlier ones.
 func (x *attempt) runBulkLoad(ctx context.Context, l *command.BulkLoad) ([]*command.Vote, error) {
+	// Staging can take minutes. Unless the attempt is registered first, the leaders take it for an orphan and abort it.
 	x.register()
 	x.bulkLoad = *l
 	x.ctx = crashpoint.Within(x.ctx, crashpoint.BulkLoad)
+	// The ranges are locked before the first row is staged, because other commands look for staged rows only in locked ranges. If
+	// this node crashes before begin, recovery finds no participant prepared and discards the rows.
 	err := x.lockBulkLoad()
 	if err == nil {
 		err = l.Stream(x.stageBulkLoad)
@@ -194,6 +197,7 @@ func (x *attempt) sendNonFinal(s *participantState, b *command.Prepare, lockTime
 		vote, err = rpc.AsVote(s.partition, outcome)
 	}
 	switch {
+	// Unlike a lost vote, this reply needs no Resolve. The command has More set, so it cannot have prepared the participant.
 	case err != nil:
 		s.err = err
 		return nil

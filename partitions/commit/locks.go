@@ -60,6 +60,7 @@ func (h *commitLocks) acquire(ctx context.Context, t *command.Transaction) error
 		if !h.ownsTxn {
 			return failure
 		}
+		// Releasing all locks breaks the wait cycle. No attempt is in flight, so no staged write depends on them.
 		h.end()
 		h.owner = object.TransactionID{}
 	}

@@ -12,6 +12,7 @@ const maxConcurrentRecoveries = 64
 // Recover decides and finishes a transaction in place of its coordinator, in the background. It may fail or do nothing, so the
 // leader calls it again for as long as its partition has the transaction.
 func (c *Coordinator) Recover(t rpc.Orphan) {
+	// An abort is final, so the other participants need not be asked. Their own leaders recover them.
 	if t.State == command.TransactionAborted { // it still holds some locks
 		c.finalizer(t.Partition).add(finalizeRequest{id: t.ID})
 		return

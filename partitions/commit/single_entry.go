@@ -89,6 +89,8 @@ func (x *attempt) commitSingleEntry(ctx context.Context, assign []byte) (*comman
 		if err != nil {
 			return nil, nil, err
 		}
+		// An earlier copy of the command may have committed. No transaction record exists that Resolve could find, so the outcome
+		// stays unknown.
 		if vote.Rejection != nil && vote.Rejection.Reason == command.Expired {
 			return nil, nil, &client.NoResponseError{Partition: s.partition, Unknown: true, Cause: client.ErrOutcomeExpired}
 		}
@@ -113,6 +115,8 @@ func (x *attempt) commitSinglePartition(ctx context.Context, wait bool) (*comman
 		}
 	}
 	s.chunks = []prepareChunk{{part: *s.part}}
+	// After a change of leader, the command is resent under the same command ID. The new leader has the saved outcome if the
+	// first copy was applied, so the writes happen at most once.
 	outcome, err := x.c.client.Send(ctx, s.partition, &command.Prepare{
 		Transaction: x.id, Participants: x.participants, Wait: wait, Owner: x.owner, Revision: x.revision, Grant: s.grant, Part: s.chunks[0].part,
 	})

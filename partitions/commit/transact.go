@@ -56,6 +56,8 @@ func (c *Coordinator) Transact(ctx context.Context, t *command.Transaction) ([]*
 	if together {
 		r.noWaitLimit = singleEntryAttempts
 	}
+	// The partitions are recorded before the first send. A lock whose reply is lost is then still released with the session's
+	// others.
 	if !t.Owner.IsZero() {
 		for _, p := range participants { // the commit may take locks that the session does not hold yet
 			if err := c.client.TrackLocks(t.Owner, p); err != nil {

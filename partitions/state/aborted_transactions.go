@@ -72,6 +72,8 @@ func (x *applyContext) recordAbort(t object.TransactionID) bool {
 	of.list = slices.Insert(of.list, i, n)
 	x.key = stored.AppendTransactionKey(x.key[:0], stored.PrefixAborted, t)
 	x.batch.Set(x.key, nil)
+	// The oldest record becomes the floor instead of being dropped, because its Prepare may still be in flight. The floor may
+	// reject other old transactions too, which is safe: admit makes them vote no.
 	if len(of.list) > maxAborted {
 		of.floor = of.list[0]
 		of.list = slices.Delete(of.list, 0, 1)

@@ -45,6 +45,8 @@ func (x *applyContext) finalize(b *command.Finalize, by object.CommandID) (*comm
 		if err != nil {
 			return nil, err
 		}
+		// The decision is in the log, so readers need not wait for the remaining entries. They include the unapplied effects
+		// instead.
 		if !done && undecided && !t.uncommitted() {
 			x.m.publishPhase(t)
 		}
@@ -130,6 +132,8 @@ func (x *applyContext) applyCachedEffects(t *transaction, budget *writeBudget) e
 		if err := x.applyEffect(e.id, e.Effect, budget); err != nil {
 			return err
 		}
+		// The staged effect is deleted in the storage batch that applies it. A restarted replica therefore loads exactly the
+		// effects that remain.
 		x.key = append(stored.AppendStagedPrefix(x.key[:0], t.ID), e.id...)
 		x.batch.Delete(x.key)
 		x.m.transactions.effectBytes -= len(e.Record.Row)
@@ -293,11 +297,14 @@ func (x *applyContext) applyUnbufferedEffect(id object.ID, e stored.Effect, budg
 // locks releases them over several log entries, and its record stays in the aborted state until then. The same holds
 // while deleteIndexedRows has work left.
 func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
+	// The first log entry drops the staged effects, but releasing the locks may take more entries. If the sender crashes in
+	// between, the aborted record makes the leader's recovery release the rest.
 	if t.State != command.TransactionAborted {
 		x.m.counters.aborted.Add(1)
 		x.dropStaged(t)
 		x.setTransactionState(t, command.TransactionAborted)
 	}
+	// The bulk loads are dropped only after their rows and index entries. Until then, they keep those rows hidden.
 	if slices.ContainsFunc(t.BulkLoads, x.hasIndexedRows) {
 		x.m.publishPhase(t)
 		x.saveTransaction(t)
@@ -321,6 +328,7 @@ func (x *applyContext) abort(t *transaction, locks *int) (done bool) {
 func (x *applyContext) forgetTransaction(id object.TransactionID, by object.CommandID) {
 	l := &x.m.transactions
 	t := l.byID[id]
+	// The record is the only trace of unapplied effects and unreleased locks, so it must outlive them.
 	if t == nil || t.uncommitted() || !t.finished() {
 		return
 	}
@@ -378,6 +386,7 @@ func (x *applyContext) resolve(b *command.Resolve) *command.ResolveResult {
 		locks := maxFinalizeLocks
 		x.abort(t, &locks) // later finalize commands release the remaining locks
 	}
+	// A Prepare in the lock queue has not voted. It gets its no vote now, instead of when the lock is released.
 	x.rejectWaiting(func(id object.TransactionID) bool { return id == b.Transaction })
 	return &command.ResolveResult{State: command.TransactionAborted}
 }

@@ -122,6 +122,8 @@ func (p *prepareExecution) admit() (*command.Vote, error) {
 		return malformedPrepare("too many writes"), nil
 	case slices.Contains(b.Part.Writes, nil):
 		return malformedPrepare("missing write"), nil
+	// The effects were computed from the state of one term's leader. In another term, commands that this leader never saw may
+	// precede the entry.
 	case b.Evaluated != nil && (b.Evaluated.Term != p.x.term || len(b.Part.Writes) > 0):
 		return rejectionVote(command.EvaluationStale), nil
 	case b.Grant.Term != 0 && b.Grant.Term != p.x.term:
@@ -331,6 +333,8 @@ func (p *prepareExecution) checkLocks() (*command.Vote, error) {
 	if !blocked {
 		return nil, nil
 	}
+	// An evaluated command must not wait in the queue. The commands that would run first could change the data from which its
+	// effects were computed.
 	if p.b.Wait && p.b.Evaluated == nil {
 		x.blocked = true
 	} else {

@@ -164,6 +164,8 @@ func (m *Machine) Decide(commit bool, earlier []any) (vote any, err error) {
 	// The outcome is saved only now. A retry must not get a yes vote for a part that was discarded.
 	x.saveOutcome(j.c.ID, outcomeToSave(j.c.Body, j.answer))
 	m.applied.Add(1)
+	// Queued commands run only after the part is applied or discarded. The part holds no locks, so an earlier command could
+	// invalidate its vote.
 	if err := x.runUnblockedCommands(); err != nil {
 		return nil, x.wrapError(err)
 	}

@@ -337,6 +337,8 @@ func (m *Machine) loadTransaction(r storage.Reader, record *stored.Transaction) 
 	if t.Released > len(t.held.Objects) {
 		return stored.Corrupt("transaction")
 	}
+	// The stored locks are deleted only with the last one, so they include those that earlier log entries have released. Keeping
+	// those would block commands that the other replicas execute.
 	m.locks.ReleaseObjects(&t.held, t.Released)
 	m.publishPhase(t)
 	t.mayHaveEntries = !t.finished()

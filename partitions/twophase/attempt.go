@@ -168,17 +168,22 @@ func (a *Attempt) AppendSteps(dst []Step) []Step {
 	for i := range a.parts {
 		p := &a.parts[i]
 		switch {
+		// A lost vote is resolved even after the decision to abort, because that participant may be prepared and hold locks.
 		case p.state == lost:
 			p.state = resolving
 			dst = append(dst, Step{Kind: Resolve, Partition: p.id})
 		case p.state == prepared && a.decision == Committed:
 			p.state = finalizing
 			dst = append(dst, Step{Kind: Commit, Partition: p.id})
+		// A participant with a Prepare in flight gets its Abort only after its answer. An Abort leaves no record, so a Prepare
+		// that it had overtaken would still take its locks.
 		case a.decision == NotCommitted && (p.state == prepared || p.state == rejectedWithLocks):
 			p.state = finalizing
 			dst = append(dst, Step{Kind: Abort, Partition: p.id})
 		}
 	}
+	// No participant may forget before all have committed. After a crash of the coordinator, a missing record reads as "aborted",
+	// and recovery would abort the participants that are still prepared.
 	if a.decision != Committed || !a.all(finalized, forgetting, forgotten) {
 		return dst
 	}
@@ -202,6 +207,8 @@ func (a *Attempt) appendPrepares(dst []Step) []Step {
 			p.state = preparing
 			dst = append(dst, Step{Kind: Prepare, Partition: p.id, Wait: a.ordered})
 		}
+		// The next participant is asked only after this one has its locks. All ordered attempts thus lock the partitions in
+		// ascending order, and cannot wait for each other in a cycle.
 		if a.ordered && p.state != prepared {
 			break
 		}
@@ -246,6 +253,8 @@ func (a *Attempt) GiveUp() {
 		case idle:
 			p.state = rejected
 			p.withheld = true
+		// The yes vote may already be in the log. If it was the last one, recovery would commit the transaction, so this node
+		// cannot simply decide to abort.
 		case preparing:
 			p.state = lost
 		}
@@ -256,6 +265,8 @@ func (a *Attempt) GiveUp() {
 // Resolved records the response to a Resolve.
 func (a *Attempt) Resolved(id object.PartitionID, state command.TransactionState) {
 	p := a.part(id)
+	// The vote may have overtaken this answer, and a Commit or Abort may already be in flight. A late answer must not move the
+	// participant back.
 	known := p.state != resolving
 	switch state {
 	case command.TransactionCommitted:
@@ -292,6 +303,8 @@ func (a *Attempt) checkVotes() bool {
 // is then prepared, has committed, or has already forgotten the transaction.
 func (a *Attempt) commit() {
 	a.decision = Committed
+	// An answer of "aborted" that is still in flight can only come from a participant that has committed and forgotten. Resolved
+	// ignores it, because the participant is no longer resolving.
 	for i := range a.parts {
 		if p := &a.parts[i]; p.state != finalized {
 			p.state = prepared
