@@ -107,6 +107,8 @@ func (d *driver) run() {
 	}
 	sweeper := &directorySweeper{driver: d}
 	for {
+		// The channel is taken before the work is read, so that a change in between is not missed. The work comes only from the
+		// replicated state, which is all that a new leader needs to resume its predecessor's tasks.
 		changed := d.machine.Changed()
 		d.forgetEndedTasks()
 		d.startTasks()
@@ -187,6 +189,7 @@ func (d *driver) startTasks() {
 	}
 	d.resolveOrphanedTxns()
 	d.startSlotSplit()
+	// A floor is logged before any partition hears of it, because only the log's order shows that no older move is unfinished.
 	switch {
 	case uint64(w.Floor) > d.announcedFloor.Load():
 		d.start("floor", "floor", 1, func() { d.announceFloor(w.Floor) })
@@ -300,6 +303,7 @@ func (d *driver) announceFloor(floor object.LocationVersion) {
 			}
 		}
 	})
+	// The progress is kept only in memory. A new leader announces the floor again, which also finishes an interrupted purge.
 	if announced {
 		d.announcedFloor.Store(uint64(floor))
 	}

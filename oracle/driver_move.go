@@ -234,6 +234,8 @@ func (d *driver) arrive(b *state.MoveBatch, departed *command.DepartResult) erro
 	for _, t := range d.machine.TablesOf(b.Table) {
 		exist[t.ID], exist[b.Table] = true, true
 	}
+	// A table may have been dropped since the departure. A destination that has never heard of it would reject the whole batch on
+	// every retry.
 	arrive.Objects = slices.DeleteFunc(arrive.Objects, func(a command.ArrivingObject) bool { return !exist[a.ID.Table()] })
 	if len(arrive.Objects) == 0 {
 		return nil
@@ -252,6 +254,7 @@ func (d *driver) arrive(b *state.MoveBatch, departed *command.DepartResult) erro
 // finish records the outcome of a batch in the oracle's log.
 func (d *driver) finish(name string, b *state.MoveBatch, departed *command.DepartResult, reason string) {
 	c := state.NewFinishBatch(b.Move, departed, reason, time.Now().UnixMicro())
+	// A proposal that fails may still have been logged. Repeating it is safe, because the state machine ignores a finished batch.
 	d.retry(name+", end", d.liveBatch(b.Move), func() error {
 		_, err := d.propose(d.ctx, c)
 		return err

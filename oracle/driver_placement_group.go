@@ -68,6 +68,8 @@ func (b *groupBackfill) flush() error {
 	}
 	ids := slices.Sorted(maps.Keys(b.pending))
 	clear(b.pending)
+	// The directory entries come first, because their log entry chooses the version of the markers. After a crash before the
+	// Arrive, the tables are still fenced, and the next leader scans them again.
 	result, err := b.propose(b.ctx, &state.BackfillDirectory{Job: b.job, Partition: b.partition, IDs: ids})
 	if err != nil {
 		return err

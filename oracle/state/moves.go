@@ -48,6 +48,8 @@ func (t *applyContext) beginMoves(c *BeginMoves) []BeginMoveResult {
 		}
 		answers[i] = answer
 	}
+	// Only the intent is recorded. The directory names the source until finish, so a request that comes before the departure
+	// still finds the object.
 	for _, b := range order {
 		t.saveBatch(b)
 	}
@@ -113,6 +115,8 @@ func (t *applyContext) moveSource(c *BeginMoves, n int) (object.PartitionID, Beg
 	case table.Fenced:
 		return 0, BeginMoveResult{Busy: true}
 	}
+	// An id is in one batch at a time. The directory is updated only when that batch ends, so a second one could name the wrong
+	// source.
 	if b := t.activeBatch(id); b != nil {
 		switch {
 		case b.Step == DiscardStep && b.To == c.To:
@@ -256,6 +260,8 @@ func (t *applyContext) beginReleases(c *BeginReleases) int {
 // objects that did not fit and for copies that must be discarded, so that the remaining work stays recorded.
 func (t *applyContext) finish(c *FinishBatch) {
 	b := t.batches[c.Move]
+	// A leader and its successor may both propose the finish. Only the first counts, because the ids may be in new batches by the
+	// time of the second.
 	if b == nil || b.done || len(c.Outcomes) != len(b.IDs) {
 		return
 	}
@@ -265,6 +271,8 @@ func (t *applyContext) finish(c *FinishBatch) {
 	for i, id := range b.IDs {
 		_, cancel := t.activeBatchStatus(id)
 		t.deleteBusy(id)
+		// A cancellation takes effect only between steps, while the source still owns the id. An object that has departed
+		// completes its move.
 		if c.Outcomes[i] == OutcomeNextBatch || c.Outcomes[i] == OutcomeCopying {
 			if b.Release || !exists {
 				c.Outcomes[i] = OutcomeStayed
@@ -275,6 +283,7 @@ func (t *applyContext) finish(c *FinishBatch) {
 		switch c.Outcomes[i] {
 		case OutcomeCancelled:
 			stopped++
+			// The direction is reversed, because the rows stay live at the source and the leftover copy is at the destination.
 			undone = t.addToFollowUp(undone, b, id, b.To, b.From, DiscardStep)
 		case OutcomeNextBatch, OutcomeCopying:
 			next = t.addToFollowUp(next, b, id, b.From, b.To, MoveStep, reasonAt(b.reasons, i)...)
@@ -287,6 +296,7 @@ func (t *applyContext) finish(c *FinishBatch) {
 			if moved++; exists && b.Step != DiscardStep {
 				t.relocate(b, i, c.at)
 			}
+			// The id stays busy until the source has deleted its hidden rows. Otherwise a move back could arrive among them.
 			if exists && c.Outcomes[i] == OutcomeSwitched {
 				left = t.addToFollowUp(left, b, id, b.From, b.To, DiscardStep)
 			}
@@ -313,6 +323,8 @@ func (t *applyContext) finish(c *FinishBatch) {
 	if moved+missing+stopped > 0 { // intermediate copy steps are left out of the move history
 		t.addToMoveHistory(b, c, moved, missing, stopped)
 	}
+	// The batch stays until its source has cleaned up. It tells a new leader that the cleanup is due, and keeps the version floor
+	// from passing the move.
 	b.done, b.IDs, b.reasons = true, nil, nil
 	t.saveBatch(b)
 }
@@ -389,6 +401,8 @@ func (t *applyContext) removeCleanedUpMoves(c *RemoveCleanedUpMoves) {
 // there is no such move, it raises the floor to a new version.
 func (t *applyContext) raiseFloor() object.LocationVersion {
 	floor := object.LocationVersion(t.tick())
+	// Partitions delete their records of the moves below the floor. For an unfinished move, those may hold the only copy of its
+	// rows.
 	for move := range t.batches { // map order does not affect the minimum
 		floor = min(floor, move)
 	}

@@ -81,6 +81,8 @@ func (x *applyContext) depart(b *command.Depart, atOnce bool) (*command.DepartRe
 	if atOnce || b.CopyOnly {
 		kind = stored.MoveNoTransit
 	} else {
+		// From this log entry on, a scan of both partitions could find the objects in neither. A Prepare over their ranges is
+		// rejected until the arrival is reported. The kind is stored below, so a restart does not end that.
 		x.m.NoteInFlight()
 		x.m.addOutgoing(1)
 		x.m.addMoveInTransit(b.Move, b.To)
@@ -143,6 +145,8 @@ func (x *applyContext) departOne(b *command.Depart, id object.ID, budget *writeB
 		// The id has a newer location version, so this move is obsolete for it.
 		return stays, nil
 	case b.To == 0:
+		// The oracle chose the id for release without a lock, and the object may have been created since. The order of this log
+		// decides: a later create finds the id released.
 		if c.Present {
 			return stays, nil
 		}
@@ -218,6 +222,7 @@ func (x *applyContext) replayDepart(b *command.Depart) (*command.DepartResult, e
 // arrive stores the objects of a move at the destination. Each object is stored at most once per move.
 func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 	live := x.m.live
+	// The records of arrivals below the floor are gone, so a late command from an old oracle leader would store outdated rows.
 	if b.Move < live.Floor {
 		return rejectCommand(b, command.Superseded).(*command.Result), nil
 	}
@@ -248,6 +253,8 @@ func (x *applyContext) arrive(b *command.Arrive) (*command.Result, error) {
 			result.Affected++
 		}
 	}
+	// A switchover reveals the copy only after the last rows are stored. While it is hidden, they replace their earlier versions
+	// instead of counting as new.
 	x.updateCopiesAfterArrival(b)
 	// This record also ends the wait of requests for ids that the oracle had planned to move, but that did not depart.
 	x.key = stored.AppendVersionKey(x.key[:0], stored.PrefixArrivals, b.Move, "")
@@ -282,6 +289,8 @@ func (x *applyContext) arriveOne(move object.LocationVersion, a *command.Arrivin
 	if marked && m.Version > move || c.Present {
 		return false, nil // the object has already moved on, or is already here
 	}
+	// The marker of an earlier departure is removed together with the arrival. A forwarding marker never expires, and would
+	// redirect requests after the object is deleted here.
 	if err := x.Unmark(a.ID); err != nil {
 		return false, err
 	}

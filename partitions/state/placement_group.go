@@ -81,6 +81,8 @@ func (x *applyContext) departPlacementGroup(b *command.Depart, id object.ID, lef
 	case !left.hasCapacity(), b.CopyOnly && c == nil:
 		return deferred, nil
 	}
+	// The scans below read the storage batch. Without the flush, they would miss the earlier writes of this log entry, and those
+	// would stay behind.
 	x.flush()
 	if c != nil {
 		return x.copyStep(b, c, left, answer)
@@ -95,6 +97,8 @@ func (x *applyContext) departPlacementGroup(b *command.Depart, id object.ID, lef
 	}
 	answer.Members = appendMembers(answer.Members, rows)
 	if upto != stored.LastID {
+		// Tracking begins in the log entry that reads the first rows, so every later write to them is marked. This partition
+		// keeps serving the placement group, however long the oracle takes to continue.
 		x.saveCopy(&stored.PlacementGroupCopy{Group: id, Move: b.Move, Upto: upto})
 		return command.DepartedObject{Copy: command.Copying}, nil
 	}
@@ -113,6 +117,7 @@ func (x *applyContext) departPlacementGroup(b *command.Depart, id object.ID, lef
 
 // releasePlacementGroup gives up ownership of a placement group if it has no rows.
 func (x *applyContext) releasePlacementGroup(b *command.Depart, id object.ID) (command.DepartedObject, error) {
+	// A row that an earlier command of this log entry has created must prevent the release.
 	x.flush()
 	if _, upto, err := x.readPlacementGroupRows(id, "", &writeBudget{}); err != nil || upto != stored.LastID {
 		return command.DepartedObject{}, err
@@ -214,6 +219,8 @@ func (x *applyContext) departedMembers(b *command.Depart) (members []command.Arr
 // owns the placement group. The home partition owns the placement group without a marker, so there it removes the
 // marker instead.
 func (x *applyContext) receivePlacementGroup(move object.LocationVersion, a *command.ArrivingObject) error {
+	// The id precedes its rows in the command, so the copy is hidden before its first row is stored. The source still accepts
+	// writes, and no reader may see the rows in both partitions.
 	if x.m.copies[a.ID] != nil {
 		x.flush() // the write buffer has hidden rows as absent
 	} else if a.Row != nil {

@@ -99,10 +99,14 @@ func (x *applyContext) copyStep(b *command.Depart, c *stored.PlacementGroupCopy,
 		}
 		d.Copy = x.noteProgress(c, d.Copy, answer.Members[copied:])
 	}
+	// A copy-only step has not waited for locks, so it must not switch over even if it has caught up. A prepared transaction may
+	// still have staged writes here.
 	if d.Copy != command.CaughtUp || b.CopyOnly {
 		x.saveCopy(c)
 		return d, nil
 	}
+	// The last rows are read, and ownership ends, in one log entry, so no write can come between. The rows are hidden instead of
+	// deleted: after a crash of the oracle's leader, the repeated Depart reads them again.
 	c.Hidden, c.DepartedBy, c.Tables = true, b.Move, x.m.live.Members.Get(c.Group.Table())
 	x.saveCopy(c)
 	x.rebuildHiddenSpans()
@@ -157,6 +161,8 @@ func (x *applyContext) copyRewritten(c *stored.PlacementGroupCopy, budget *write
 			answer.Members = append(answer.Members, a)
 			return err
 		})
+		// The marks are deleted before the rows have arrived. That is safe because the oracle repeats this step until they have,
+		// and a write in between sets its mark again.
 		copied := answer.Members[before:]
 		for ; len(copied) > 0 && copied[0].ID <= c.Reached; copied = copied[1:] {
 			x.batch.Delete(rewrittenKey(copied[0].ID))
@@ -246,6 +252,7 @@ func (x *applyContext) discard(b *command.Discard) (*command.Result, error) {
 	budget := x.moveStepBudget(0)
 	for _, group := range b.Groups {
 		c := x.m.copies[group]
+		// A late Discard from an old oracle leader must not delete the copy of a newer move.
 		if c == nil || c.Move > b.Move {
 			continue
 		}
@@ -261,6 +268,8 @@ func (x *applyContext) discard(b *command.Discard) (*command.Result, error) {
 				x.batch.DeleteRange(rewrittenKey(s.Start), rewrittenKey(s.End))
 			}
 		}
+		// The record is deleted last, because it hides the rows. After a crash between two commands, the remaining rows are still
+		// hidden and c.Upto says where to continue.
 		x.dropCopy(c)
 	}
 	return &command.Result{}, nil

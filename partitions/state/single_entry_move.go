@@ -23,6 +23,8 @@ func (x *applyContext) checkSingleEntryMove(b *command.Depart) (answer any, err 
 	if err != nil {
 		return nil, err
 	}
+	// These cases include every reason for which depart or arrive rejects a command. The source applies its step first, so the
+	// destination could not reject the rows later.
 	switch {
 	case b.Move < live.Floor, found && state[0] == stored.MoveCleanedUp:
 		return rejectCommand(b, command.Superseded), nil
@@ -53,6 +55,8 @@ func (x *applyContext) applySingleEntryMove(b *command.Depart, earlier []any) (*
 	if departed == nil { // a correct node never sends such an entry
 		return rejectCommand(b, command.Superseded).(*command.DepartResult), nil
 	}
+	// Both steps are in one storage batch, so a replica that crashes finds the rows in exactly one partition. A repeated entry
+	// has no effect, because arrive has recorded the move.
 	arrive := b.ArriveCommand(departed)
 	departed.Members = nil
 	arrived, err := x.arrive(arrive)
