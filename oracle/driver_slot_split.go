@@ -55,6 +55,8 @@ func (d *driver) runSplitPhase(s *catalog.SlotSplit) {
 	advance := &state.AdvanceSlotSplit{New: s.New, From: s.Phase}
 	ok := false
 	switch s.Phase {
+	// The slots are logged before the source hears of them. A new leader might otherwise choose other slots than those being
+	// copied.
 	case catalog.SplitDraining:
 		ok = d.retry(t.name, t.live, func() (err error) {
 			advance.Slots, err = t.chooseSlots()
@@ -63,8 +65,12 @@ func (d *driver) runSplitPhase(s *catalog.SlotSplit) {
 	case catalog.SplitCopying:
 		ok = t.copy()
 	case catalog.SplitCleaningUp:
+		// The directory entries are corrected first, because they name the source, which no longer serves those objects. The
+		// objects move back last, because the source hides and purges every row of the slots until the purge ends.
 		ok = t.movePinned(false) && t.purge() && t.movePinned(true)
 	}
+	// The phase ends only after its work, so a crash repeats the work instead of skipping it. After the copy, this command
+	// publishes the new partition. Until it is logged, no partition serves the slots, and their clients wait.
 	ok = ok && d.retry(t.name, t.live, func() error {
 		_, err := d.propose(d.ctx, advance)
 		return err
@@ -100,6 +106,8 @@ func (t *splitTask) chooseSlots() ([]object.HashSlot, error) {
 
 // copy returns true once the new partition is complete and the source has given up the slots.
 func (t *splitTask) copy() bool {
+	// The progress is in the source's log, not in the oracle's. For a new leader, this step only reports how far the copy has
+	// got.
 	if !t.step(command.SplitBegin) {
 		return false
 	}
@@ -114,6 +122,8 @@ func (t *splitTask) copy() bool {
 			nextSwitch = time.Now().Add(pause)
 		}
 		began := time.Now()
+		// The copy continues after the switch, because the rows that were written just before it are still missing in the new
+		// partition.
 		if !t.step(command.SplitCopy) {
 			return false
 		}
@@ -136,6 +146,7 @@ func (t *splitTask) trySwitch() (timedOut bool) {
 	ctx, cancel := context.WithTimeout(t.ctx, switchTimeout+6*t.roundTrip())
 	defer cancel()
 	b := t.command(command.SplitSwitch)
+	// An error proves nothing, because the switch may be in the source's log. A switch is never undone, so repeating it is safe.
 	_, _ = t.partitions.Execute(ctx, t.split.Source, b)
 	return ctx.Err() != nil
 }

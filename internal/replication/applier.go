@@ -202,6 +202,7 @@ func (a *applier) applyEntry(l *raft.Log) (out []any, err error) {
 		err = a.runTimedReads(stamp)
 	case sum: // before the index advances, so that its waiters find the checksum job
 		out, err = a.startChecksum(l)
+	// The earlier entries are committed first, while the leaving state machines are still open and are notified of the commit.
 	case kind == entrySplit:
 		err = a.commit()
 	}

@@ -57,6 +57,8 @@ func (g *RaftGroup) Split(ctx context.Context, term uint64, s Split) error {
 	if role := g.Role(); !role.Leading || role.Term != term {
 		return g.notLeader()
 	}
+	// A leader serves only after it has applied the entries of earlier terms, so this finds a split that a predecessor has
+	// committed.
 	if g.HasSplit(s.Child) {
 		return nil
 	}
@@ -78,6 +80,8 @@ func (g *RaftGroup) Split(ctx context.Context, term uint64, s Split) error {
 		g.leaving.Store(&s.Machines)
 	}
 	defer g.leaving.Store(nil)
+	// Holds and follower leases delay only this Raft group's batches, and would not stop a write in the child. They end after
+	// leaving is set, so that no new one can vouch for the state machines.
 	g.gate.breakHolds()
 	g.gate.waitForFollowerLeases()
 
@@ -158,6 +162,8 @@ func (a *applier) openSplits() error {
 	if err != nil {
 		return err
 	}
+	// A state transfer may have skipped the split's log entry. The new state lacks the data of these state machines, so they must
+	// not be reopened as empty ones.
 	for _, s := range splits {
 		a.retire(s.Machines)
 	}
@@ -205,6 +211,8 @@ func (a *applier) applySplit(l *raft.Log) ([]any, error) {
 	switch {
 	case g.HasSplit(entry.Child):
 		return []any{nil}, nil
+	// The proposer lost its leadership before the entry was appended. The leader of the entry's term may not have stopped its
+	// reads, and could miss writes in the child.
 	case entry.Term != l.Term:
 		return []any{notExecuted{&transport.NotLeader{}}}, nil
 	}
@@ -216,14 +224,20 @@ func (a *applier) applySplit(l *raft.Log) ([]any, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The tombstones are in the batch that gives the data away. After a crash, the replica either applies this entry again or
+	// finds the split complete in the state store.
 	a.batch.SetMeta(keySplits, text)
 	err = a.commitWith(func() error {
 		g.stateSwap.Lock() // a state transfer must not combine the old parts with the new list of splits
 		defer g.stateSwap.Unlock()
+		// The state machines are disabled before their data changes its owner. A read that overlaps the change then fails its
+		// final CheckOwned.
 		a.retire(entry.Machines)
 		if err := g.host.createChild(g.id, a.batch, l.Index, a.clock.Last(), &entry); err != nil {
 			return err
 		}
+		// The split is published only after the child's replica is stored. A node that saw it earlier could start an empty
+		// replica of the child, and createChild would then delete this copy of the data.
 		g.splits.Store(&splits)
 		return nil
 	})
@@ -248,6 +262,8 @@ func (m *Machine) CheckOwned() error {
 // readOwned calls fn, and discards its result if the state machine may have moved.
 func (m *Machine) readOwned(fn func() error) error {
 	err := fn()
+	// The check follows the read. After an earlier check, a pause could let the split complete and the child accept writes that
+	// fn does not see.
 	if moved := m.CheckOwned(); moved != nil {
 		return moved
 	}

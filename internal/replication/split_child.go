@@ -37,6 +37,8 @@ type childOrigin struct {
 // not list, and for a node that has got a replica of the child in another way.
 func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, index uint64, clock hlc.Timestamp, entry *splitEntry) error {
 	h.cfg.CrashPoints.BeforeStep(crashpoint.RaftGroupSplit, "SplitState")
+	// No replica can start until this function returns. The child is listed before its origin record is deleted, and must not run
+	// in between.
 	h.creatingChild.Lock()
 	defer h.creatingChild.Unlock()
 	own, _ := h.stored.get(parent)
@@ -44,6 +46,8 @@ func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, inde
 	h.mu.RLock()
 	known = known || h.starting[entry.Child]
 	h.mu.RUnlock()
+	// A known replica may have voted or acknowledged entries in the child, so it must not be reset to the split. Without a
+	// replica, an unlisted member has no log to which the data could belong.
 	if known || !slices.ContainsFunc(entry.Servers, func(s storedServer) bool { return MemberID(s.ID) == own.Member }) {
 		return batch.CommitSplit(entry.parts(), nil)
 	}
@@ -59,7 +63,10 @@ func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, inde
 	child := space.NewWriteBatch()
 	defer child.Close()
 	child.SetMeta(keyApplied, appendU64(nil, index, entry.Term))
+	// The log is in another store, so it cannot be created atomically with the state. The origin record bridges the gap: after a
+	// crash, the parent does not apply the split again, and finishChildren creates the log from this record.
 	child.SetMeta(keyOrigin, origin)
+	// The child continues the parent's clock, so the timestamps of its state machines never go back.
 	storeClock(child, clock)
 	if err := batch.CommitSplit(entry.parts(), child); err != nil {
 		return err
@@ -67,6 +74,7 @@ func (h *Host) createChild(parent object.RaftGroupID, batch *storage.Batch, inde
 	if err := h.stored.finishChild(entry.Child); err != nil {
 		return err
 	}
+	// This is kept only in memory. After a crash, the child starts like any other replica, and waits for an election timeout.
 	h.newChildren.Store(entry.Child, entry.Leader)
 	return nil
 }
@@ -113,6 +121,8 @@ func (l *replicaList) finishChild(id object.RaftGroupID) error {
 	log.Set([]byte{keySnapshot}, snapshot)
 	log.Set(logKey(origin.Index), appendLog(nil, &raft.Log{Index: origin.Index, Term: origin.Term, Type: raft.LogNoop}))
 	log.Set(stableKey(keyCurrentTerm), appendU64(nil, origin.Term))
+	// The log is durable before the replica is listed, because a listed replica is started. After a crash in between, the same
+	// keys are written again.
 	l.crashPoints.BeforeStep(crashpoint.RaftGroupSplit, "CreateLog")
 	if err := log.Commit(storage.Sync); err != nil {
 		return err
@@ -121,6 +131,8 @@ func (l *replicaList) finishChild(id object.RaftGroupID) error {
 	if err := l.put(storedReplica{Group: id, Member: origin.Member, HasData: true}); err != nil {
 		return err
 	}
+	// The origin record is deleted last, because it is the only reminder of the steps above. The deletion is synced before the
+	// replica runs. Otherwise a crash could bring it back, and this function would reset the replica's term.
 	done := state.NewWriteBatch()
 	defer done.Close()
 	done.DeleteMeta(keyOrigin)
@@ -159,6 +171,7 @@ func (g *RaftGroup) campaignInChild() {
 			return
 		}
 	}
+	// A higher term means that an election has begun during the wait. Another campaign could depose its winner.
 	if g.raft.CurrentTerm() == term {
 		_ = g.campaign() // fails only if the replica is stopping
 	}

@@ -50,6 +50,8 @@ func (s *state) maySplit(source object.PartitionID) bool {
 
 func (t *applyContext) beginSlotSplit(c *BeginSlotSplit) {
 	if t.maySplit(c.Source) && c.New == t.partitions[len(t.partitions)-1].ID+1 {
+		// From this log entry on, no move that changes the source's hash-placed objects can begin (see heldBySplit). The copy
+		// tracks only rows, and would miss the markers that such a move writes.
 		t.setSlotSplit(&catalog.SlotSplit{Source: c.Source, New: c.New, RaftGroup: t.partition(c.Source).RaftGroup, Phase: catalog.SplitDraining})
 	}
 }
@@ -63,6 +65,8 @@ func (t *applyContext) advanceSlotSplit(c *AdvanceSlotSplit) {
 		foreign := func(slot object.HashSlot) bool {
 			return int(slot) >= len(t.slots) || t.slots[slot].Partition != next.Source
 		}
+		// The proposer may have chosen the slots from an older state, so the conditions are checked again in log order. The
+		// version is taken after the last move, and is therefore newer than every location that such a move has assigned.
 		if t.splitDrained() && !slices.ContainsFunc(c.Slots, foreign) {
 			next.Phase, next.Slots, next.Version = catalog.SplitCopying, append([]object.HashSlot(nil), c.Slots...), object.LocationVersion(t.tick())
 			t.setSlotSplit(&next)
@@ -73,6 +77,8 @@ func (t *applyContext) advanceSlotSplit(c *AdvanceSlotSplit) {
 		for _, slot := range next.Slots {
 			slots[slot] = object.Location{Partition: next.New, Version: next.Version}
 		}
+		// One log entry lists the partition, gives it the slots and ends the phase. No catalog has a slot without its owner, and
+		// no leader starts the purge before nodes can find the new partition.
 		t.setLayout(append(slices.Clip(t.partitions), added), slots)
 		if r := t.cluster.SlotRequest; r != nil && r.New == next.New && r.Source != 0 && len(next.Slots) == 0 {
 			t.cluster.Dedicated = append(slices.Clip(t.cluster.Dedicated), next.New) // setSlotSplit stores it

@@ -66,6 +66,7 @@ func (t *applyContext) returnPinned(s *catalog.SlotSplit, c *MovePinned) (done b
 			ids = append(ids, id)
 		}
 	}
+	// No batch is created before all ids are checked, because a command that returns false must have no effect.
 	var batches []*MoveBatch
 	var b *MoveBatch
 	bounds := t.batchBounds()

@@ -18,6 +18,8 @@ import (
 // The child gets a copy of the whole lock table if this node wins its first election. The table cannot be divided,
 // because a lock does not follow its row from one partition to another.
 func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, child object.RaftGroupID, moving []object.PartitionID) error {
+	// The preparations below exist only in the memory of this term's leader. The split entry therefore names the term, and a new
+	// leader starts again from here.
 	role := g.Role()
 	if !role.Leading {
 		return &transport.NotLeader{}
@@ -26,6 +28,7 @@ func (s *Service) SplitRaftGroup(ctx context.Context, g *replication.RaftGroup, 
 		return nil
 	}
 	locks := s.locksOf(g.ID())
+	// The table must have the locks of the previous leader before it is drained and copied.
 	locks.begin(role.Term)
 	defer s.PauseLocks(ctx, g.ID())()
 	// From here on, a commit verifies its locks on both sides of the split. The commits that began earlier do not, so
@@ -96,6 +99,7 @@ func (s *Service) ClosePartition(p object.PartitionID) {
 	r := s.replicas[p]
 	delete(s.replicas, p)
 	s.mu.Unlock()
+	// The replica is unlisted before it is closed, so a request that is woken and retries cannot find it again.
 	if r != nil {
 		r.close()
 	}

@@ -94,6 +94,8 @@ func (m *Machine) maySwitch(b *command.SplitSlots) bool {
 func (x *applyContext) splitSlots(b *command.SplitSlots) (_ any, err error) {
 	m, s := x.m, x.m.splitFor(b)
 	switch {
+	// The split has ended here, but the oracle may not have logged that. Its next leader repeats the purge, and a late SplitBegin
+	// must not start the split again.
 	case s == nil && b.Version <= m.live.Slots.Version:
 		return &command.SplitResult{State: command.SplitDone}, nil
 	case m.split == nil && b.Step == command.SplitBegin && b.To > m.partition:
@@ -106,10 +108,12 @@ func (x *applyContext) splitSlots(b *command.SplitSlots) (_ any, err error) {
 	case s == nil:
 		return rejectCommand(b, command.Superseded), nil
 	case b.Step == command.SplitSwitch && !s.Switched():
+		// The switch may have waited for locks, and the backlog may have grown since it was queued.
 		if !m.maySwitch(b) {
 			return rejectCommand(b, command.Locked), nil
 		}
 		x.switchSlots(s)
+	// Until the handover is complete, some rows exist only here.
 	case b.Step == command.SplitPurge && s.State >= command.SplitHandedOver:
 		err = x.purgeSlots(s)
 	}
@@ -154,6 +158,8 @@ func (x *applyContext) noteSplitChange(c *writes.BufferedObject) {
 		s.Round == 0 && string(objects.AppendKey(nil, c.ID)) >= s.Cursor {
 		return
 	}
+	// The mark is in the storage batch of the write, so no crash can separate the two. It belongs to the next round, because the
+	// current one may have passed the row, and deletes its own marks when it ends.
 	x.batch.Set(stored.SplitChangeKey(s.Round+1, c.ID), nil)
 	s.NextBacklog += 1 + uint64(len(c.Record.Row)>>10)
 	x.splitChanged = true
@@ -162,6 +168,8 @@ func (x *applyContext) noteSplitChange(c *writes.BufferedObject) {
 // switchSlots gives up the slots and hides their rows. No transaction may hold a lock.
 func (x *applyContext) switchSlots(s *stored.SlotSplit) {
 	x.flush() // notes the earlier writes of this log entry
+	// The source gives up the slots before the new partition gets them, so the two never accept writes to the same row. The rows
+	// are only hidden, because the remaining rounds still read them.
 	s.State = command.SplitSwitched
 	slots := *x.m.live.Slots
 	for i := range slots.Owned {
@@ -174,6 +182,8 @@ func (x *applyContext) switchSlots(s *stored.SlotSplit) {
 // purgeSlots deletes the next rows and forwarding markers that the new partition has taken over, and ends the split
 // after the last.
 func (x *applyContext) purgeSlots(s *stored.SlotSplit) error {
+	// The oracle purges only after it has logged the new partition. The first step thus proves that schema changes reach that
+	// partition directly, and this one may accept them again.
 	if s.State == command.SplitHandedOver {
 		s.State, s.Cursor = command.SplitPurging, ""
 		x.setPending(0)
@@ -192,6 +202,8 @@ func (x *applyContext) purgeSlots(s *stored.SlotSplit) error {
 		err = x.Unmark(markers[i])
 	}
 	x.flush()
+	// The split's record hides the rows, so it ends only with the last of them. After a crash before that, the purge continues at
+	// the stored cursor.
 	if done {
 		s.State, x.m.split = command.SplitDone, nil
 		x.rebuildHiddenSpans()

@@ -56,6 +56,7 @@ func (x *applyContext) considerCopy(c *command.Command, b *command.SplitSlots, e
 	m := x.m
 	m.singleEntry = singleEntryPart{answer: rejectCommand(b, command.Superseded)}
 	if b.To == m.partition {
+		// A complete partition may already serve clients, so a late step must not overwrite its rows.
 		if len(earlier) == 1 && (m.live.Slots.Version == 0 || m.live.Slots.Pending == m.partition) {
 			if h, ok := earlier[0].(*slotHandover); ok {
 				h.compareSchemas(m.live)
@@ -66,6 +67,7 @@ func (x *applyContext) considerCopy(c *command.Command, b *command.SplitSlots, e
 	}
 	switch s := m.splitFor(b); {
 	case s == nil:
+	// The oracle may have missed the answer to the last step, or have a new leader. It learns the state, and nothing is copied.
 	case s.State >= command.SplitHandedOver:
 		m.singleEntry.answer = &command.SplitResult{State: s.State}
 	default:
@@ -102,6 +104,8 @@ func (x *applyContext) decideCopy(h *slotHandover, commit bool) (_ any, err erro
 	}
 	x.begin()
 	x.flush()
+	// The source's cursor and the new partition's rows are in one storage batch, so a crash cannot skip or repeat rows. While the
+	// schema lags, the source does not advance, and therefore cannot complete the handover.
 	if x.m.partition == h.split.To {
 		err = x.receiveSlots(h)
 	} else if !h.schemaLags {
@@ -133,12 +137,15 @@ func (x *applyContext) sendSlots(h *slotHandover) (err error) {
 	}
 	growing := s.Backlog > caughtUpBacklog && s.NextBacklog >= s.Backlog // this step may be the only one of its round
 	if done {
+		// The marks are deleted only when their round is complete. A row that was written again during the round has another mark
+		// in the next round.
 		if s.Backlog > 0 {
 			x.batch.DeleteRange(stored.SplitChangeKey(s.Round, ""), stored.SplitChangeKey(s.Round+1, ""))
 		}
 		s.Round, s.Cursor, s.Backlog, s.NextBacklog = s.Round+1, "", s.NextBacklog, 0
 	}
 	switch backlog := s.Backlog + s.NextBacklog; {
+	// An empty backlog is final only after the switch, when no write can add to it.
 	case s.Switched() && backlog == 0:
 		s.State = command.SplitHandedOver
 	case s.Switched(), s.Round == 0:
@@ -193,10 +200,13 @@ func (x *applyContext) sendChanges(h *slotHandover) (done bool, err error) {
 
 // receiveSlots applies a copy step to the new partition. No request reaches it yet, so it has no locks to wait for.
 func (x *applyContext) receiveSlots(h *slotHandover) error {
+	// The partition is marked as incomplete before it gets any data. A stale read on a replica that lags behind the handover is
+	// then rejected, instead of seeing some of the rows.
 	if x.m.live.Slots.Pending == 0 {
 		x.setPending(x.m.partition)
 	}
 	x.inheritChangeLog(h.changeLog)
+	// The descriptors precede the rows, because the rows' index entries are computed from them.
 	if err := x.receiveSchema(h); err != nil {
 		return err
 	}
@@ -222,6 +232,7 @@ func (x *applyContext) receiveSlots(h *slotHandover) error {
 			x.Put(c, row.record)
 		}
 	}
+	// The partition gets its slots in the log entry that brings the last rows, so it never owns a slot that is incomplete.
 	if h.split.State == command.SplitHandedOver {
 		x.setSlots(schema.Slots{Version: h.split.Version, Owned: h.split.Slots})
 	}

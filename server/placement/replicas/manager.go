@@ -124,6 +124,8 @@ func (m *Manager) Sync() error {
 	if !m.isMember(c) {
 		return nil
 	}
+	// The children start first, because the next step sees only running replicas. It must delete a child that the record has
+	// since removed from this node before a newer replica can start.
 	if err := m.startChildren(); err != nil {
 		return err
 	}

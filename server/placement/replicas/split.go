@@ -26,6 +26,8 @@ func (m *Manager) split(ctx context.Context, g *replication.RaftGroup) error {
 	} else if err != nil {
 		return err
 	}
+	// The record lists the child only after the split is committed, because that ends the retries. After a crash before this
+	// step, the child already serves its partitions. The next leader finds the split applied, and only updates the record.
 	err := m.cfg.Catalog.UpdateCluster(ctx, func(_ *catalog.Snapshot, next *catalog.Cluster) error {
 		next.CompleteSplit(g.ID(), listed.Split.Child)
 		return nil
