@@ -58,6 +58,7 @@ func (g *visibilityGate) assumeFollowerLease() {
 
 // waitForFollowerLeases waits until all follower leases have expired.
 func (g *visibilityGate) waitForFollowerLeases() {
+	// The deadline is read again after each sleep, because a grant or a late vote may have extended it.
 	for {
 		g.mu.Lock()
 		left := g.leaseUntil.Sub(g.clock.Now())

@@ -71,6 +71,8 @@ func (g *RaftGroup) ReadOnFollower(ctx context.Context, fn func() error) error {
 	if err != nil {
 		return err
 	}
+	// This read needs no lease, however long it takes. The leader was at that index at some time after the call began, and the
+	// read takes effect at that time.
 	if err = g.readAt(grant.index, fn); errors.Is(err, ErrBehind) {
 		g.readBackoff.recordFailure(clock, g.host.roundTrips().RoundTrip(leader))
 		g.readBackoff.skips.Store(minSkippedReads)
@@ -125,6 +127,8 @@ func (g *RaftGroup) leaderReadIndex(granting bool) (index uint64, given bool) {
 	if !role.Leading || g.leaving.Load() != nil {
 		return 0, false
 	}
+	// The index is read before the lease is checked. After a pause between the two, the check fails instead of vouching for the
+	// state of a deposed leader.
 	index = g.AppliedIndex()
 	given = granting && g.gate.grantFollowerLease()
 	// These checks follow the grant. A batch or a split that began before it is detected here, and a later one waits for the

@@ -43,6 +43,8 @@ func (g *RaftGroup) Hold(ctx context.Context, limit time.Duration, fn func() err
 				return nil, err
 			}
 		}
+		// The hold starts before fn reads, so no batch can pass between the two unnoticed. The lease is checked only in Release,
+		// which covers a pause at any point before it.
 		epoch, wait := g.gate.acquireHold(min(limit, MaxHoldDuration))
 		if wait == nil {
 			h := &VisibilityHold{group: g, term: role.Term, epoch: epoch}
@@ -72,6 +74,8 @@ func (h *VisibilityHold) Release(ctx context.Context) bool {
 	h.once.Do(func() {
 		g := h.group
 		called := g.host.cfg.Clock.Now()
+		// The epoch shows that this replica has exposed nothing newer, and the lease that no other leader has. The lease is
+		// checked second, so that it covers the whole hold.
 		h.end()
 		if !h.valid || g.lease.isValid(h.term) {
 			return

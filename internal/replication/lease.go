@@ -59,6 +59,7 @@ func newLease(clock Clock, self MemberID, off bool) *leaderLease {
 func (l *leaderLease) begin(term uint64, voters []MemberID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A promise from an earlier term does not count. Another leader may have been elected in between.
 	if l.term != term {
 		l.contact = make(map[MemberID]followerAck)
 	}
@@ -133,6 +134,7 @@ func (l *leaderLease) beginTransfer(term uint64) {
 func (l *leaderLease) recordAck(member MemberID, term uint64, sent time.Time, promise time.Duration, match uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// An answer may arrive after its term has ended, and says nothing about the follower's votes in a later one.
 	if l.term != term {
 		return
 	}
@@ -195,6 +197,7 @@ func (l *leaderLease) update() {
 
 // isValid reports whether the lease for term is valid now, which guarantees that there is no other leader.
 func (l *leaderLease) isValid(term uint64) bool {
+	// The clock is read after the state, so a pause between the two can only make the lease look expired.
 	s := l.state.Load()
 	return s.term == term && !s.voting && (s.soleVoter || (!s.until.IsZero() && !elapsed.Reached(l.clock.Now(), s.until)))
 }
@@ -219,6 +222,8 @@ func (l *leaderLease) waitForQuorum(ctx context.Context, term uint64, after time
 		case s.term != term:
 			return false, nil
 		case s.voting: // wait for the vote to finish
+		// The send time counts, not the arrival of the answer. A delayed answer to an older message may predate another leader's
+		// election.
 		case s.soleVoter || s.sent.After(after):
 			return true, nil
 		default:

@@ -23,6 +23,8 @@ func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 			return err
 		}
 	}
+	// Any instant after the call began suffices for the confirmation. If no other leader existed then, this replica had every
+	// write that was acknowledged before the call.
 	arrived := g.host.cfg.Clock.Now()
 	fnErr := fn()
 	// The lease is checked after the read. If it is valid now, no other leader existed while fn ran, even if this process
@@ -41,6 +43,8 @@ func (g *RaftGroup) Read(ctx context.Context, fn func() error) error {
 func (g *RaftGroup) ReadBetweenBatches(ctx context.Context, fn func() error) error {
 	return g.Read(ctx, func() error {
 		for ctx.Err() == nil {
+			// The epoch advances before a batch becomes readable. If no commit is in progress now and the epoch is the same after
+			// fn, fn has seen no part of a batch.
 			before, committed := g.gate.currentEpoch()
 			if committed == nil {
 				err := fn()

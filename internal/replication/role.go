@@ -114,6 +114,8 @@ func (g *RaftGroup) watchLeadership() {
 // becomeLeader starts a term as the leader. Reads are served only after catchUp has finished.
 func (g *RaftGroup) becomeLeader() {
 	term := g.raft.CurrentTerm()
+	// The lease counts acknowledgements from now on, so the barrier in catchUp already establishes it. It excludes other leaders,
+	// but does not prove that this state is current, so Leading stays false.
 	g.lease.begin(term, g.voters())
 	w := &g.roles
 	w.mu.Lock()
@@ -131,6 +133,8 @@ func (g *RaftGroup) becomeLeader() {
 // catchUp waits until all entries committed before term are applied, and then enables reads.
 func (g *RaftGroup) catchUp(term uint64) {
 	for {
+		// Raft guarantees that this log has every committed entry, but not that the replica has applied them. A read before the
+		// barrier could miss a write that an earlier leader has acknowledged.
 		err := g.awaitFuture(g.ctx, g.raft.Barrier(0))
 		current := g.raft.CurrentTerm() == term && g.raft.State() == raft.Leader
 		if err == nil && current {
@@ -147,6 +151,7 @@ func (g *RaftGroup) catchUp(term uint64) {
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// The term may have ended during the waits. becomeFollower holds the same mutex, so a deposed leader cannot enable reads.
 	if w.leading == term {
 		w.set(Role{Leading: true, Leader: g.host.self, Term: term})
 	}
@@ -157,6 +162,8 @@ func (g *RaftGroup) becomeFollower() {
 	w := &g.roles
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	// Reads and holds that are in flight have loaded the old role. They fail because they check the lease and the epoch when they
+	// end.
 	g.lease.end(w.leading)
 	g.gate.breakHolds()
 	w.leading = 0

@@ -147,6 +147,7 @@ func (t *raftTransport) sendAppend(id raft.ServerID, req *raft.AppendEntriesRequ
 	if err := t.checkFirstEntries(id, req); err != nil {
 		return err
 	}
+	// This answer bypasses recordAck. The follower has made no promise, so the lease must not be extended.
 	if deposed || round == nil && t.notices.isRedundant(MemberID(id), req) {
 		*resp = raft.AppendEntriesResponse{RPCHeader: rpcHeader(MemberID(id)), Term: req.Term, LastLog: req.PrevLogEntry, Success: true}
 		return nil
@@ -287,6 +288,8 @@ func (t *raftTransport) TimeoutNow(id raft.ServerID, _ raft.ServerAddress, _ *ra
 	term := r.CurrentTerm()
 	// The follower may be elected, and commit writes, before this replica hears of it.
 	t.lease.beginTransfer(term)
+	// The term is checked after the lease is given up. The message must name a term that this replica has led, because its
+	// recipient overrides the promises of that term.
 	if r.State() != raft.Leader || r.CurrentTerm() != term {
 		return raft.ErrNotLeader
 	}
@@ -388,6 +391,7 @@ func (t *raftTransport) handleAppend(ctx context.Context, from MemberID, b []byt
 		}
 	}
 	if resp.Success && resp.Term == req.Term {
+		// The promise is recorded before the answer is sent. The leader relies on it as soon as the answer arrives.
 		promise = t.promises.acknowledge(from, req.Term)
 		if req.LeaderCommitIndex > 0 {
 			t.staleness.recordCommit(t.log.lastApplied(req.LeaderCommitIndex), received)
@@ -530,6 +534,7 @@ func (t *raftTransport) handleTimeoutNow(ctx context.Context, from MemberID, b [
 	if now := t.currentTerm(); now != term {
 		return nil, fmt.Errorf("leadership transfer of term %d arrived in term %d", term, now)
 	}
+	// The transfer is recorded before Raft campaigns. Otherwise tryCampaign would hold this replica to its promise.
 	t.promises.recordTransfer(term)
 	t.lastTransfer.Store(&Role{Leader: from.Node(), Term: term})
 	_, err := t.handle(ctx, &raft.TimeoutNowRequest{RPCHeader: rpcHeader(from)}, nil)

@@ -32,10 +32,13 @@ type visibilityGate struct {
 func (g *visibilityGate) beginCommit() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// The batch is announced before the wait. Otherwise a stream of new follower leases could delay it forever.
 	g.batchPending, g.batchArrived = true, g.clock.Now()
 	for left := g.remainingDelay(); left > 0; left = g.remainingDelay() {
 		g.await(left)
 	}
+	// The mutex has been held since the last check, so no hold can start unnoticed. The holds that have expired learn of the
+	// batch from the epoch, before any reader can see it.
 	g.committing = true
 	g.holds = 0
 	g.epoch++

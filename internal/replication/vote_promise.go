@@ -31,6 +31,7 @@ type votePromises struct {
 
 func newVotePromises(clock Clock, length time.Duration, fresh bool, lease *leaderLease) *votePromises {
 	p := &votePromises{clock: clock, length: length, lease: lease, pending: make(map[uint64]int)}
+	// An earlier process may have made a promise just before it crashed, and its leader may still be serving reads.
 	if !fresh {
 		p.startupGraceEnd = clock.Now().Add(length)
 	}
@@ -42,6 +43,8 @@ func newVotePromises(clock Clock, length time.Duration, fresh bool, lease *leade
 func (p *votePromises) acknowledge(leader MemberID, term uint64) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// Raft may have accepted the message just before a vote in a later term. A promise would then extend the lease of a leader
+	// whose successor already has this replica's vote. The same holds for a vote that is still in progress.
 	if p.voted > term || p.term > term {
 		return 0
 	}
@@ -70,6 +73,7 @@ func (p *votePromises) waitStartupGrace(ctx context.Context) error {
 func (p *votePromises) mayVote(candidate MemberID, term uint64, transfer bool) bool {
 	now := p.clock.Now()
 	switch {
+	// The leader has given up its lease before it started the transfer, so no read relies on the promise.
 	case transfer && p.term < term:
 		return true
 	case now.Before(p.startupGraceEnd):
@@ -109,6 +113,7 @@ func (p *votePromises) endVote(term uint64, granted bool) {
 	if p.pending[term] == 0 {
 		delete(p.pending, term)
 	}
+	// The vote is recorded under the same lock that ends its pending state, so acknowledge finds one or the other.
 	if granted {
 		p.voted = max(p.voted, term)
 	}
@@ -127,10 +132,13 @@ func (p *votePromises) recordTransfer(term uint64) {
 func (p *votePromises) tryCampaign(self MemberID, term uint64) (ok, transfer bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	// A transfer covers only the election that directly follows it. A later term may have had a leader with a lease of its own.
 	transfer = p.transferTerm != 0 && p.transferTerm+1 == term
 	if !p.mayVote(self, term, transfer) {
 		return false, false
 	}
+	// A candidate votes for itself. It therefore stops making promises to earlier leaders, and ends its own lease, before the
+	// first request is sent.
 	p.voted = max(p.voted, term)
 	p.lease.beginVote(term)
 	p.lease.endVote(term, true)

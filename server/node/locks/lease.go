@@ -68,16 +68,21 @@ func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseRespon
 			}
 		}
 	}
+	// One mutex orders renewals and questions about silent nodes. Either the claim finds the node leased, or the renewal finds it
+	// ignored.
 	s.grantor.mu.Lock()
 	// No claim reaches a node that accepts no connections. With a lease, it would block all claims until it was repaired.
 	if a.Granted = req.Renew != "" && s.cfg.Answers(req.Renew); a.Granted {
 		s.grantor.renewed[req.Renew] = time.Now()
 	}
+	// The flag outlives the answer that reports it, because that answer may be lost. It is cleared by the next renewal of a lease
+	// that the node already holds.
 	if !req.WantsClaims {
 		delete(s.grantor.ignored, req.Renew)
 	}
 	a.Ignored = s.grantor.ignored[req.Renew]
 	for _, node := range req.Silent {
+		// Renewals are not stored. After a restart, this grantor assumes that it has renewed every lease just before it crashed.
 		if min(time.Since(s.grantor.started), time.Since(s.grantor.renewed[node])) < tablelocks.SilenceLimit {
 			a.Leased = append(a.Leased, node)
 		} else {
@@ -115,6 +120,7 @@ func (s *Service) askGrantors(ctx context.Context, req leaseRequest, except []ob
 		}()
 	}
 	counted := make(map[object.NodeID]bool)
+	// Each answer is judged by its sender's list of voters, because this node's cluster record may be outdated.
 	hasMajority := func(a leaseResponse) bool {
 		missing := slices.DeleteFunc(slices.Clone(a.Voters), func(n object.NodeID) bool { return counted[n] })
 		return 2*len(missing) < len(a.Voters)
@@ -135,6 +141,8 @@ func (s *Service) mayHoldLocks(ctx context.Context, silent []object.NodeID) []ob
 	if len(silent) == 0 || !s.usesLeases() {
 		return nil
 	}
+	// A grantor that has missed the claim is not asked, because a node that renews with it would not learn of the claim. Without
+	// a majority, every silent node may still have a lease.
 	answers, majority := s.askGrantors(ctx, leaseRequest{Silent: silent}, silent, func(leaseResponse) bool { return true })
 	return slices.DeleteFunc(silent, func(node object.NodeID) bool {
 		return majority && !slices.ContainsFunc(answers, func(a leaseResponse) bool { return slices.Contains(a.Leased, node) })
@@ -161,6 +169,8 @@ func (l *lease) state() (lapses uint64, held, needsRenewal bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
+	// Every reader checks the clock itself. After a pause of the process, a commit may run before the goroutine that renews the
+	// lease.
 	l.expire(now)
 	return l.lapses, !l.until.IsZero(), elapsed.Reached(now, l.attempted.Add(tablelocks.NodeLease))
 }
@@ -186,6 +196,8 @@ func (s *Service) RenewLease(ctx context.Context) {
 
 // renew makes one attempt. The caller holds renewing.
 func (s *Service) renew(ctx context.Context) {
+	// The lease counts from before the request, and the grantors count from its arrival. However late the answers are, the lease
+	// ends before they let a claim ignore this node.
 	l, sent := &s.lease, time.Now()
 	before, held, _ := l.state()
 	var answers []leaseResponse
@@ -194,6 +206,8 @@ func (s *Service) renew(ctx context.Context) {
 		req := leaseRequest{Renew: s.cfg.Peers.Self(), WantsClaims: !held}
 		answers, granted = s.askGrantors(ctx, req, nil, func(a leaseResponse) bool { return a.Granted })
 	}
+	// The claims are copied before the lease is set. Otherwise a transaction could take a conflicting lock under a valid lease,
+	// and its commit would not ask the grantors.
 	for _, a := range answers {
 		s.tables.CopyClaims(a.Claims)
 	}
@@ -218,6 +232,8 @@ func (s *Service) renew(ctx context.Context) {
 // LeaseNumber implements tablelocks.Lease.
 func (s *Service) LeaseNumber() uint64 {
 	number, _, needsRenewal := s.lease.state()
+	// After a pause, the node may have missed claims. It tries to renew first, so that the caller's lock is checked against them
+	// and gets a number that the renewal does not invalidate.
 	if needsRenewal && s.serving.Load() {
 		s.lease.renewing.Lock()
 		defer s.lease.renewing.Unlock()

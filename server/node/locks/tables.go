@@ -34,6 +34,7 @@ func (s *Service) ServeTables(tables Tables) {
 	})
 	rpc.Provide(s.cfg.Peers, rpc.MethodTableLocks, tables.TableLocks)
 	rpc.Serve(s.cfg.Peers, rpc.MethodLockLease, s.serveLease)
+	// This comes last, because LeaseNumber may then renew the lease, which needs s.tables and this node's own grantor.
 	s.serving.Store(true)
 }
 
@@ -46,6 +47,8 @@ func (s *Service) ClaimTables(ctx context.Context, claim tablelocks.Claim) []obj
 	if claim.Held && len(claim.Tables) > 0 { // the caller ignores the holders
 		return holders
 	}
+	// The grantors are asked only after they have the claim. A silent node that gets a new lease after their answer then copies
+	// the claim from one of them.
 	for _, node := range s.mayHoldLocks(ctx, silent) {
 		holders = append(holders, object.TransactionID{Node: node, Sequence: 1})
 	}
