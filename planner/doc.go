@@ -1,5 +1,5 @@
 // Package planner implements SQL sessions. It provides the interfaces of internal/sql/session to the protocol layer,
-// and builds on its subpackages.
+// and builds on the packages below it.
 //
 //	executor, err := execute.New(execute.Config{}, dependencies)
 //	backend, err := planner.New(planner.Config{}, planner.Dependencies{
@@ -18,28 +18,35 @@
 // A plan stays valid as long as the descriptor versions of its tables do not change. If a partition knows a newer
 // version, the statement is replanned and restarted, which the client does not notice.
 //
+// # Directories
+//
+// Each directory has a doc.go that lists its packages.
+//
+//	syntax      the parser and the syntax tree
+//	semantics   the resolution of names and types, for queries, DML and DDL
+//	plans       logical and physical plans, the optimizer and the plan cache
+//	execute     the executor
+//	session     the parts of a session
+//	routines    user-defined functions, procedures and triggers
+//	sysviews    pg_catalog, information_schema and the views in schema ssmr
+//	operations  administrative statements, backups, jobs and replication streams
+//
 // # Parts of a session
 //
 // This package has the session and the life of a statement. Session implements the protocol's calls and ends
 // transactions, and statementRun executes and restarts one statement. The rest is in the packages below, whose types
-// newSession connects. Each package imports only those in later groups, and none of them sees the Session.
+// newSession connects. Each package imports only those on later lines, which tests/imports enforces. None of them sees the
+// Session.
 //
-//	calls        running routines and DO blocks
-//	admin        administrative statements, and the monitoring of the cluster
+//	routines/calls, operations/admin
+//	session/planning, session/sqllog
+//	session/portals, session/sessionobj, session/copyio, operations/publication
+//	session/sessionenv
+//	session/txnblock
+//	session/prepared
 //
-//	planning     planning, and lookups in the plan cache
-//	sqllog       the audit log and the statement logs
-//
-//	portals      portals and cursors
-//	sessionobj   advisory locks, LISTEN and NOTIFY, sequences and temporary tables
-//	copyio       the data of COPY
-//	publication  replication commands
-//
-//	sessionenv   the client, the catalog, the roles, the search path and the settings
-//
-//	txnblock     the transaction block, with its modes, savepoints and replay log
-//
-//	prepared     parsed and prepared statements
+// They call upward through calls.Runner, portals.Run, sessionobj.InternalExecutor and callbacks. The parser, the binder and the
+// executor are below all of them.
 //
 // # Prepared statements and portals
 //

@@ -26,18 +26,22 @@
 // or in the client's (chooseMode). Each layer imports only those that are listed before it, which tests/imports enforces:
 //
 //   - routing locates objects, sends requests to partitions, and follows redirects.
+//   - move executes MOVE, and relocates updated rows.
 //   - txn has the transaction: its read/write set, row and table locks, read view and commit.
 //   - stmt has the state that the other layers share while a statement runs.
 //   - scans opens scans, chooses the statement's snapshot, and locks the rows of a locking clause.
-//   - constraint maintains global indexes and enforces foreign keys.
+//   - constraint maintains global indexes and following tables, and enforces foreign keys and exclusion constraints.
 //   - dml executes INSERT, UPDATE and DELETE, and fires their triggers.
-//   - ddl changes the catalog and builds indexes, and checktable verifies a table.
+//   - ddl changes the catalog and builds indexes and constraints, and checktable verifies a table.
 //
 // If a layer must call upward, it declares a small interface: deferred.Checker for deferred constraints, scans.Runner for the
-// attempts in a guessed placement group, and constraint.Writer for index entries and referential actions.
+// attempts in a guessed placement group, constraint.Writer for index entries and referential actions, and move.Source for
+// the rows that MOVE selects.
 //
-// The other subpackages serve the layers. For example, operator has the relational operators, move executes MOVE, and
-// recording samples the commands of transactions. DESIGN.md has the invariants of features that span several layers.
+// The other subpackages serve the layers. For example, operator has joins, sorts and aggregation, rwset has the read/write
+// set, changelist has the format of the changes that replication streams send, trigger decides which triggers fire, and
+// recording samples the commands of transactions. tests/imports/layers_test.go gives the order of all of them. DESIGN.md has
+// the invariants of features that span several layers.
 //
 // # Errors
 //
