@@ -13,6 +13,9 @@
 //     of locations whose versions never decrease. It also handles batched assignments, releases, sequence blocks,
 //     placement histories, schema changes and moves.
 //
+// Package codec has the binary encodings that the oracle's log, store and messages share. Package locationcache is each
+// node's bounded cache of object locations.
+//
 // # Terms
 //
 //   - To assign an id is to give it its first location.

@@ -4,10 +4,17 @@
 //
 //   - state is the state machine.
 //   - rpc has the calls between nodes, as the interface rpc.Service and its encoding.
-//   - service owns a node's replicas, and implements rpc.Service.
-//   - client finds leaders, sends commands at most once, reads, and takes row locks.
+//   - locality transfers Raft leadership to the node that sends the most commands, or to the preferred leader.
+//   - twophase makes the coordinator's decisions in one attempt at two-phase commit.
+//   - service owns a node's replicas, and implements rpc.Service. It admits commands to the log, evaluates them on the
+//     leader, and keeps row locks, cursors and pinned states.
+//   - client finds leaders, sends commands at most once, reads, takes row locks and delegates statements.
 //   - commit executes writes and transactions atomically, and recovers those of lost coordinators.
 //   - snapshot pins several partitions at one instant.
+//
+// Each imports only packages that are listed before it, and the last three do not import service, which tests/imports
+// enforces. Client.At returns an rpc.Service for any node. For the client's own node, that is the service itself, and
+// nothing is encoded.
 //
 // This package joins the last three into the Client that the rest of a node uses:
 //

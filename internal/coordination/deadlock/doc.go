@@ -5,6 +5,12 @@
 // the oracle's leader knows those for tables, schema changes and advisory locks. A transaction that has waited for a while
 // calls [Check], or lets [StartWatch] do so. It only ever aborts itself.
 //
+//	Wait for                            Known to                Check started by
+//	a row lock                          the partition's leader  Client.watchDeadlock in partitions/client
+//	a table lock or a fenced table      the oracle's leader     Service.RecordSchemaWait in server/node/locks
+//	a name or table of uncommitted DDL  the oracle's leader     Service.watchClaim in oracle
+//	an advisory lock                    the oracle's leader     Holder.Lock in package advisory
+//
 // # The victim
 //
 // The victim of a cycle is the youngest transaction that waits for something other than a row lock. If all wait for row locks,

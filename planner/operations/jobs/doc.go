@@ -9,6 +9,15 @@
 // Every node has a [Registry]. If no node reports an owner for a record, the registry runs the job in an internal session. A
 // statement that reports progress but has no record, such as RESTORE, is a job too. It ends with its session.
 //
+//	Kind                                   Record                                   Without an owner
+//	build                                  an index or foreign key marked Building  The oracle's leader runs it again.
+//	online rewrite                         its consumer of the change log           The oracle's leader runs it again.
+//	scheduled backup                       the oracle's BackupStatus                A node with the schedule runs it again.
+//	periodic maintenance                   a condition in the catalog               The oracle's leader starts it.
+//	renewal of statistics                  the nodes' counts of changed rows        The oracle's leader starts it.
+//	BACKUP, RESTORE, DDL in a transaction  none                                     The oracle aborts its catalog transaction.
+//	move to a node, partition split        the cluster record                       It needs none.
+//
 // # Adding a kind of job
 //
 // Write a function that lists the records as values of [Job], and add a [Kind] to builtinKinds in kinds.go. A component outside
