@@ -1,12 +1,8 @@
 // Package optimize is the query optimizer. It turns a logical tree into the stages of a plan.
 //
-// The binder has one core.Planner for each statement. While binding, it allocates column ids and outer parameters there, and calls
-// AddSubquery. Once all types are known, it calls:
-//
-//  1. search.Query for each query
-//  2. Finish, which plans the subqueries
-//  3. the steps of package finish
-//  4. NumberOuterParams and Programs
+// The binder has one Builder for each statement. While binding, it allocates column ids and outer parameters from the Builder's
+// core.Planner, and calls AddSubquery and Builder.AddQuery. Once all types are known, Builder.Build plans the queries and
+// subqueries, finishes the plan, folds its constants and encodes its pushed-down expressions.
 //
 // # Layers
 //

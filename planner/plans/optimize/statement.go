@@ -24,9 +24,9 @@ func AddSubquery(p *core.Planner, e *logical.SubqueryExpr) int {
 	return len(p.Subqueries) - 1
 }
 
-// Finish plans the subqueries in expressions and stores them in out. queries are the results of search.Query. All parameters of the plan
+// planSubqueries plans the subqueries in expressions and stores them in out. queries are the results of search.Query. All parameters of the plan
 // except the outer ones must already exist.
-func Finish(p *core.Planner, out *plan.Plan, queries []plan.Stage) error {
+func planSubqueries(p *core.Planner, out *plan.Plan, queries []plan.Stage) error {
 	out.Subqueries = make([]plan.Subquery, len(p.Subqueries))
 	for i := len(p.Subqueries) - 1; i >= 0; i-- { // backwards: a query may decorrelate nested ones, which have lower numbers
 		e := p.Subqueries[i]
@@ -70,9 +70,9 @@ func Programs(p *plan.Plan, queries []plan.Stage) (list []*plan.PushdownExpr) {
 	return list
 }
 
-// NumberOuterParams assigns final indexes to the outer parameters that are still in use, and returns their
+// numberOuterParams assigns final indexes to the outer parameters that are still in use, and returns their
 // types. The indexes follow those of the client's parameters.
-func NumberOuterParams(p *core.Planner, out *plan.Plan, queries []plan.Stage, clientParams int) []datum.Type {
+func numberOuterParams(p *core.Planner, out *plan.Plan, queries []plan.Stage, clientParams int) []datum.Type {
 	var types []datum.Type
 	number := func(x *expr.Param) int {
 		if x.Index >= core.OuterParamBase {

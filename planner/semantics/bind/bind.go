@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/plans/optimize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
@@ -159,7 +160,7 @@ type Binder struct {
 	views      viewBinder
 	security   rowSecurityBinder
 	dml        dmlBinder
-	builder    planBuilder
+	builder    optimize.Builder
 }
 
 // New returns a Binder for one statement. Use it to resolve names and bind expressions, then call Finish to
@@ -169,7 +170,7 @@ func New(ctx context.Context, c Config) *Binder {
 	b := &Binder{Context: ctx, Config: c}
 	config, budget, privileges, names, exprs := &b.Config, &b.Budget, &b.Privileges, &b.Names, &b.Exprs
 	columns, subqueries, queries, ctes, views := &b.columns, &b.subqueries, &b.queries, &b.ctes, &b.views
-	security, dml, builder, optimizer, folder := &b.security, &b.dml, &b.builder, &b.builder.optimizer, &b.builder.folder
+	security, dml, builder, optimizer, folder := &b.security, &b.dml, &b.builder, &b.builder.Planner, &b.builder.Folder
 
 	*budget = Budget{ctx: ctx, reserveValue: c.Reserve, reservePlan: c.ReservePlanMemory}
 	*privileges = Privileges{config: config}
@@ -190,9 +191,9 @@ func New(ctx context.Context, c Config) *Binder {
 	*dml = dmlBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
 		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
 		builder: builder, optimizer: optimizer}
-	*builder = planBuilder{ctx: ctx, config: config, budget: budget, collations: &exprs.collations, folder: expr.ConstantFolder{Interrupt: ctx}}
+	*builder = optimize.Builder{Context: ctx, Budget: budget, Folder: expr.ConstantFolder{Interrupt: ctx}}
 	*optimizer = core.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
-		Rules: c.Rules, Grow: budget.reserveNodes, UsesFollowedKeys: true}
+		Rules: c.Rules, Grow: budget.ReserveNodes, UsesFollowedKeys: true}
 
 	if c.Session != nil {
 		optimizer.Now = c.Session.Clock
@@ -273,9 +274,12 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := b.queries.checkPopulated(); err != nil {
 		return err
 	}
-	if err := b.builder.build(p, len(params.Types())); err != nil {
+	b.builder.Catalog, b.builder.ComparesSortKeys = b.Config.Catalog, b.Exprs.collations.madeKeys
+	if err := b.builder.Build(p, len(params.Types())); err != nil {
 		return err
 	}
+	p.ConstantBytes += b.Budget.constantBytes
+	p.ExpansionBytes = b.Budget.extraBytes / 2 // about half is garbage once planning ends
 	for i := range p.Columns {
 		c := &p.Columns[i]
 		c.Attribute = uint16(b.Config.Catalog.AttributeNumber(object.OID(c.Table), int(c.Position)))
@@ -284,11 +288,11 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.Params = p.Params
 	}
-	if b.builder.optimizer.UsesStatistics {
+	if b.builder.Planner.UsesStatistics {
 		p.StatsVersion = b.Config.StatisticsVersion
 	}
-	p.Assumptions = b.builder.optimizer.Assumptions
-	p.NeedsValues = b.builder.optimizer.NeedsValues
+	p.Assumptions = b.builder.Planner.Assumptions
+	p.NeedsValues = b.builder.Planner.NeedsValues
 	b.Names.addDependencies(p)
 	b.security.addDependencies(p)
 	p.FixesTenantFor = b.Exprs.settingCalls.guardedTable(p.Tables)
@@ -302,7 +306,7 @@ func (b *Binder) finish(p *plan.Plan) error {
 		executed.Routines |= b.Exprs.routines
 		p.Routines = executed.Routines
 	}
-	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.optimizer.SuitsOnlyPeekedValues &&
+	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.Planner.SuitsOnlyPeekedValues &&
 		(b.Exprs.inliner == nil || !b.Exprs.inliner.uncacheable)
 	return nil
 }

@@ -69,7 +69,7 @@ func (b *Budget) countCopies(x expr.Expr, copies int) error {
 	if err := b.countNode(); err != nil {
 		return err
 	}
-	return b.reserveNodes(2 * (b.exprCount - before)) // once for binding, once for planning
+	return b.ReserveNodes(2 * (b.exprCount - before)) // once for binding, once for planning
 }
 
 // maxReboundExprs limits the expressions that cteBinder.rebindCTE binds. Their number can double with each WITH
@@ -192,7 +192,7 @@ func (b *Budget) reserveMemory(bytes int) error {
 	return b.reserveCounted()
 }
 
-func (b *Budget) reserveNodes(nodes int) error { return b.reserveMemory(nodes * nodeBytes) }
+func (b *Budget) ReserveNodes(nodes int) error { return b.reserveMemory(nodes * nodeBytes) }
 
 func checksBytes(checks []catalog.CheckConstraint) (n int) {
 	for i := range checks {

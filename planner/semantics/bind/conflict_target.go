@@ -110,7 +110,7 @@ func (n *insertBinder) asInQuery(x expr.Expr) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.binder.builder.folder.Fold(x)
+	return n.binder.builder.Folder.Fold(x)
 }
 
 func noArbiter() error {

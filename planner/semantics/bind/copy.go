@@ -152,7 +152,7 @@ func (b *dmlBinder) copyFrom(s *ast.Copy, c *plan.Copy) (*plan.Plan, error) {
 	if n.Security, err = b.security.newRowChecks(t, catalog.InsertRows, false); err != nil {
 		return nil, err
 	}
-	b.builder.registerPushdown(&n.Program)
+	b.builder.AddPushdown(&n.Program)
 	return &plan.Plan{Root: n}, b.routeInsert(n)
 }
 

@@ -24,10 +24,10 @@ func EncodeStoredExpr(x expr.Expr) ([]byte, error) {
 // omitFromPlan prepares to bind queries that the statement stores but does not execute. The returned function removes
 // their subqueries and their reads of unpopulated materialized views from the statement.
 func (b *Binder) omitFromPlan() (done func()) {
-	subqueries := b.builder.optimizer.SubqueryCount()
+	subqueries := b.builder.Planner.SubqueryCount()
 	unpopulated := b.queries.unpopulated
 	return func() {
-		b.builder.optimizer.TruncateSubqueries(subqueries)
+		b.builder.Planner.TruncateSubqueries(subqueries)
 		b.queries.unpopulated = unpopulated
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/plans/optimize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -16,7 +17,7 @@ import (
 )
 
 // dmlBinder binds SELECT, INSERT, UPDATE, DELETE, MERGE, MOVE and COPY FROM statements to plans. The stages of
-// those plans are filled in later, by the planBuilder.
+// those plans are filled in later, by the optimize.Builder.
 type dmlBinder struct {
 	ctx        context.Context
 	config     *Config
@@ -30,7 +31,7 @@ type dmlBinder struct {
 	ctes       *cteBinder
 	views      *viewBinder
 	security   *rowSecurityBinder
-	builder    *planBuilder
+	builder    *optimize.Builder
 	optimizer  *core.Planner
 
 	cascades   []plan.Cascade   // see noteWrite
@@ -55,7 +56,7 @@ func (b *dmlBinder) selectStatement(s *ast.Select) (*plan.Plan, error) {
 		return nil, err
 	}
 	isSuffix := b.exprs.avoidArrayCopies(s, q.logical)
-	b.builder.deferPlanning(&root.Stage, q.logical)
+	b.builder.AddQuery(&root.Stage, q.logical)
 	return &plan.Plan{Tag: "SELECT", Columns: q.columns, Domains: resultRow(sel.items), ReturnsSuffix: isSuffix, ReadOnly: !b.ctes.hasModifying, Cacheable: true, Root: root}, nil
 }
 

@@ -27,7 +27,6 @@
 //	viewBinder         SQL text that is stored in the catalog
 //	rowSecurityBinder  row security policies
 //	dmlBinder          SELECT and the statements that change rows
-//	planBuilder        optimization, constant folding and pushed-down expressions
 //
 // The first three never call a binder. The binders call each other recursively, as the grammar of SQL does.
 //

@@ -117,3 +117,12 @@ func WithoutPosition(err error) error {
 	}
 	return err
 }
+
+func firstError(errs ...error) error {
+	for _, err := range errs {
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

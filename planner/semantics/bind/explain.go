@@ -76,7 +76,7 @@ func (b *Binder) Explain(s *ast.Explain, bindInner func() (*plan.Plan, error)) (
 	if err := explainOptions(root, s.Options); err != nil {
 		return nil, err
 	}
-	b.builder.optimizer.Estimates = make(map[plan.Stage]float64)
+	b.builder.Planner.Estimates = make(map[plan.Stage]float64)
 	inner, err := bindInner()
 	if err != nil {
 		return nil, err

@@ -101,9 +101,9 @@ func (b *dmlBinder) insert(s *ast.Insert) (*plan.Plan, error) {
 	if err := b.routeInsert(n); err != nil {
 		return nil, err
 	}
-	b.builder.registerPushdown(&n.Program)
+	b.builder.AddPushdown(&n.Program)
 	if n.Updates != nil {
-		b.builder.registerPushdown(&n.Updates.Program)
+		b.builder.AddPushdown(&n.Updates.Program)
 	}
 	p := &plan.Plan{Tag: "INSERT", Columns: columns, Domains: domains, Cacheable: true, Root: n}
 	if asks {
@@ -337,6 +337,6 @@ func (n *insertBinder) query(p *plan.Insert) error {
 			out[col], given[col] = x, true
 		}
 	}
-	n.binder.builder.deferPlanning(&p.Source, q.logical)
+	n.binder.builder.AddQuery(&p.Source, q.logical)
 	return n.add(p, out, given)
 }

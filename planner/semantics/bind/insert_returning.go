@@ -44,7 +44,7 @@ func (b *dmlBinder) returningAsQuery(n *plan.Insert, project []expr.Expr) (plan.
 	b.ctes.hasModifying = true
 	search.AddModifyingCTE(b.optimizer, with)
 	root := &plan.Query{}
-	b.builder.deferPlanning(&root.Stage, q)
+	b.builder.AddQuery(&root.Stage, q)
 	return root, nil
 }
 

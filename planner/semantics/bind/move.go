@@ -60,7 +60,7 @@ func (b *dmlBinder) move(s *ast.Move) (*plan.Plan, error) {
 	if err := b.destination(s, m); err != nil {
 		return nil, err
 	}
-	b.builder.registerPushdown(&m.Program)
+	b.builder.AddPushdown(&m.Program)
 	return &plan.Plan{Tag: "MOVE", Cacheable: true, Root: m}, nil
 }
 

@@ -66,7 +66,7 @@ func (b *dmlBinder) searchPlacementGroups(s *ast.Move, tag string, complete func
 		if err := complete(s, m); err != nil {
 			return nil, err
 		}
-		b.builder.registerPushdown(&m.Program)
+		b.builder.AddPushdown(&m.Program)
 		if root == nil {
 			root = m
 		} else {
@@ -109,7 +109,7 @@ func (b *dmlBinder) moveSchema(s *ast.Move) (*plan.Plan, error) {
 		if err := b.destination(s, m); err != nil {
 			return nil, err
 		}
-		b.builder.registerPushdown(&m.Program)
+		b.builder.AddPushdown(&m.Program)
 		moves = append(moves, m)
 	}
 	if moves == nil {

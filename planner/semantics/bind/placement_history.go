@@ -47,9 +47,9 @@ func (b *Binder) placementHistory(s *ast.ShowPlacementHistory) (*plan.Plan, erro
 	if err != nil {
 		return nil, err
 	}
-	b.builder.optimizer.Rules = rule.Set{} // the key conditions name the object, so finding them is not optional
+	b.builder.Planner.Rules = rule.Set{} // the key conditions name the object, so finding them is not optional
 	var left plan.PushdownExpr
-	if h.Access, err = access.Choose(&b.builder.optimizer, &left, by, secure, where); err != nil {
+	if h.Access, err = access.Choose(&b.builder.Planner, &left, by, secure, where); err != nil {
 		return nil, err
 	}
 	if left.LeaderOnly || secure != nil && left.Filter != nil {

@@ -28,7 +28,7 @@ func PlanTableRewrite(ctx context.Context, c Config, t *catalog.Table, set []Col
 	b := New(ctx, c)
 	b.Names.DependOnTable(t)
 	m := &modifyBinder{binder: &b.dml, target: &writeTarget{}, kind: command.Update, table: &logical.Table{Table: t}, isRewrite: true}
-	m.table.Base = b.builder.optimizer.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
+	m.table.Base = b.builder.Planner.NewColumnIDs(len(t.Columns) + len(catalog.SystemColumns))
 	own := func(i int) int { return m.table.Base + i }
 	var err error
 	if m.where, err = expr.MapColumns(where, own); err != nil {
@@ -64,7 +64,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	b.Names.DependOnTable(t)
 	b.Names.DependOnTable(old)
 	from := &logical.Table{Table: old}
-	from.Base = b.builder.optimizer.NewColumnIDs(len(old.Columns) + len(catalog.SystemColumns))
+	from.Base = b.builder.Planner.NewColumnIDs(len(old.Columns) + len(catalog.SystemColumns))
 	q := &logical.Select{From: from}
 	row := make([]expr.Expr, len(t.Columns))
 	for i := range old.Columns {
@@ -97,7 +97,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 			n.Domains.Set(i, checked.OfColumn(t.Columns[i].Domain))
 		}
 	}
-	b.builder.deferPlanning(&n.Source, q)
+	b.builder.AddQuery(&n.Source, q)
 	if err := n.DecodeRules(c.Catalog); err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func PlanReinsert(ctx context.Context, c Config, t, old *catalog.Table, set []Co
 	if _, err := b.dml.useRowRoutines(t); err != nil {
 		return nil, err
 	}
-	b.builder.registerPushdown(&n.Program)
+	b.builder.AddPushdown(&n.Program)
 	p := &plan.Plan{Tag: "INSERT", Root: n}
 	return p, b.finish(p)
 }

@@ -204,7 +204,7 @@ func (m *modifyBinder) root(a *setClauseBinder, out *plan.Modify, secure expr.Ex
 	if out.Access, err = access.Choose(m.binder.optimizer, &out.Program, out.Table, secure, m.where); err != nil {
 		return nil, err
 	}
-	m.binder.builder.registerPushdown(&out.Program)
+	m.binder.builder.AddPushdown(&out.Program)
 	if out.Program.Set, err = plan.WithGenerated(a.table, a.nonKeyAssignments()); err != nil {
 		return nil, err
 	}

@@ -65,8 +65,8 @@ func (m *modifyBinder) planWithQuery(a *setClauseBinder, checks []command.RowChe
 	if m.target.expansion != nil {
 		m.reachSubtables(q, out, set)
 	}
-	m.binder.builder.registerPushdown(&out.Program)
-	m.binder.builder.deferPlanning(&out.Source, q)
+	m.binder.builder.AddPushdown(&out.Program)
+	m.binder.builder.AddQuery(&out.Source, q)
 	return out, nil
 }
 

@@ -1,4 +1,4 @@
-// Package finish changes a plan whose stages are complete. The binder calls its steps in this order:
+// Package finish changes a plan whose stages are complete. optimize.Builder calls its steps in this order:
 //
 //  1. UseTableOrder makes scans return their first rows in primary key order, if the order is visible in the result and the query
 //     requests none.

@@ -1,36 +1,47 @@
-package bind
+package optimize
 
 import (
 	"context"
 	"slices"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
-	"github.com/ssmr/ssmr/planner/plans/optimize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/optimize/finish"
 	"github.com/ssmr/ssmr/planner/plans/optimize/search"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
-// planBuilder holds the work that must wait until the whole statement is bound and all types are known: optimizing
+// Builder holds the work that must wait until the whole statement is bound and all types are known: optimizing
 // the queries, folding constants and encoding the pushed-down expressions.
-type planBuilder struct {
-	ctx        context.Context
-	config     *Config
-	budget     *Budget
-	collations *collationBinder
+type Builder struct {
+	Context context.Context
+	Budget  Budget
+	Planner core.Planner
+	Folder  expr.ConstantFolder // the Folder of Planner
 
-	optimizer      core.Planner
-	folder         expr.ConstantFolder
+	// The binder sets these fields before it calls Build. ComparesSortKeys means that the statement compares collation
+	// keys that several nodes have computed, so all nodes must use the same version of the collations.
+	Catalog          *catalog.Snapshot
+	ComparesSortKeys bool
+
 	pendingQueries []pendingQuery
-	writePrograms  []*plan.PushdownExpr // see registerPushdown
+	writePrograms  []*plan.PushdownExpr // see AddPushdown
 	// lazyParams and firstLazyParam become the fields of plan.Plan.
 	lazyParams     []expr.Expr
 	firstLazyParam int
 	lazyParamIndex expr.PositionMap
+}
+
+// Budget limits the memory and the time of planning.
+type Budget interface {
+	// ReserveNodes reserves the memory for n more expression nodes.
+	ReserveNodes(n int) error
+	// Interrupted returns an error if the statement was canceled.
+	Interrupted() error
 }
 
 // pendingQuery is a bound query that awaits optimization, with the location at which to store its plan stage.
@@ -39,22 +50,22 @@ type pendingQuery struct {
 	stage *plan.Stage
 }
 
-// deferPlanning queues q for optimization after the whole statement is bound. The result is stored in *stage.
-func (b *planBuilder) deferPlanning(stage *plan.Stage, q *logical.Select) {
+// AddQuery queues q for optimization after the whole statement is bound. The result is stored in *stage.
+func (b *Builder) AddQuery(stage *plan.Stage, q *logical.Select) {
 	b.pendingQueries = append(b.pendingQueries, pendingQuery{q, stage})
 }
 
-// registerPushdown queues the pushed-down expression of a write or a move to be encoded after the statement is planned.
-func (b *planBuilder) registerPushdown(p *plan.PushdownExpr) {
+// AddPushdown queues the pushed-down expression of a write or a move to be encoded after the statement is planned.
+func (b *Builder) AddPushdown(p *plan.PushdownExpr) {
 	b.writePrograms = append(b.writePrograms, p)
 }
 
-// build completes the stages and expressions of p. clientParams is the number of the client's parameters.
-func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
+// Build completes the stages and expressions of p. clientParams is the number of the client's parameters.
+func (b *Builder) Build(p *plan.Plan, clientParams int) error {
 	queries := make([]plan.Stage, len(b.pendingQueries))
 	for i, q := range b.pendingQueries {
 		var err error
-		if queries[i], err = search.Query(&b.optimizer, q.query); err != nil {
+		if queries[i], err = search.Query(&b.Planner, q.query); err != nil {
 			return err
 		}
 		*q.stage = queries[i]
@@ -63,23 +74,23 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 	if e, ok := p.Root.(*plan.Explain); ok {
 		queried = e.Plan
 	}
-	if err := optimize.Finish(&b.optimizer, queried, queries); err != nil {
+	if err := planSubqueries(&b.Planner, queried, queries); err != nil {
 		return err
 	}
 	finish.UseTableOrder(queried)
 	finish.LockOnDemand(queried)
-	finish.BatchScans(&b.optimizer, queried)
+	finish.BatchScans(&b.Planner, queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
-	programs := append(b.writePrograms, optimize.Programs(queried, queries)...)
-	if len(programs) > 0 && b.ctx.Err() != nil { // cancellation may have cut the optimizer's search short
-		return context.Cause(b.ctx)
+	programs := append(b.writePrograms, Programs(queried, queries)...)
+	if len(programs) > 0 && b.Context.Err() != nil { // cancellation may have cut the optimizer's search short
+		return context.Cause(b.Context)
 	}
 	if err := b.fold(queried); err != nil {
 		return err
 	}
-	p.ConstantBytes = b.budget.constantBytes + b.folder.AllocatedBytes
-	p.OuterParams = optimize.NumberOuterParams(&b.optimizer, queried, queries, clientParams)
+	p.ConstantBytes = b.Folder.AllocatedBytes
+	p.OuterParams = numberOuterParams(&b.Planner, queried, queries, clientParams)
 	b.firstLazyParam = clientParams + len(p.OuterParams)
 	for _, prog := range programs {
 		if err := b.preparePushdown(prog); err != nil {
@@ -90,10 +101,9 @@ func (b *planBuilder) build(p *plan.Plan, clientParams int) error {
 		}
 	}
 	p.LazyParams, p.FirstLazyParam = b.lazyParams, b.firstLazyParam
-	p.ExpansionBytes = b.budget.extraBytes / 2 // about half is garbage once planning ends
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.OuterParams, e.Plan.LazyParams, e.Plan.FirstLazyParam = p.OuterParams, p.LazyParams, p.FirstLazyParam
-		e.Plan.Estimates = b.optimizer.Estimates
+		e.Plan.Estimates = b.Planner.Estimates
 		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // the executor takes them from the outer plan
 	}
 	return nil
@@ -106,19 +116,19 @@ const maxPushdownSize = 2 << 20
 
 // preparePushdown makes p executable by partitions. It folds constants, extends stored composite values, and replaces
 // session-dependent subexpressions with lazy parameters.
-func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
+func (b *Builder) preparePushdown(p *plan.PushdownExpr) error {
 	fold := func(e expr.Expr) (expr.Expr, error) {
 		if expr.Size(e) > maxPushdownSize {
 			return nil, pgerror.New("54001", "statement is too complex").WithHint("The statement repeats long constants too often.")
 		}
-		if err := b.budget.reserveNodes(expr.Size(e)); err != nil {
+		if err := b.Budget.ReserveNodes(expr.Size(e)); err != nil {
 			return nil, err
 		}
-		e, err := b.folder.Fold(e)
+		e, err := b.Folder.Fold(e)
 		if err != nil || !expr.MayHoldEnums(e) {
 			return e, err
 		}
-		return expr.WithCurrentFields(b.ctx, e, b.config.Catalog.ExtendedFields)
+		return expr.WithCurrentFields(b.Context, e, b.Catalog.ExtendedFields)
 	}
 	if err := b.eachExpr(&p.PushdownExpr, fold); err != nil {
 		return err
@@ -131,26 +141,26 @@ func (b *planBuilder) preparePushdown(p *plan.PushdownExpr) error {
 	return b.eachExpr(&p.PushdownExpr, func(e expr.Expr) (expr.Expr, error) {
 		p.UsesParams = p.UsesParams || expr.HasParams(e)
 		p.Volatile = p.Volatile || expr.VolatilityOf(e) == expr.Volatile
-		if b.collations.madeKeys { // keys of several nodes are compared
-			return expr.PinCollationVersion(b.ctx, e)
+		if b.ComparesSortKeys {
+			return expr.PinCollationVersion(b.Context, e)
 		}
 		return e, nil
 	})
 }
 
 // encodePushdown serializes p. Its parameters must already have their final numbers.
-func (b *planBuilder) encodePushdown(p *plan.PushdownExpr) error {
+func (b *Builder) encodePushdown(p *plan.PushdownExpr) error {
 	sent := p.Sent()
-	if encoded := command.EncodePushdownExprContext(b.ctx, &sent); len(encoded) > 0 {
+	if encoded := command.EncodePushdownExprContext(b.Context, &sent); len(encoded) > 0 {
 		p.Encoded = encoded
 	}
-	return b.budget.Interrupted()
+	return b.Budget.Interrupted()
 }
 
 // extractLazyParams replaces the session-dependent parts of e, an expression of p, with lazy parameters. Equal parts of
 // the statement share one parameter.
-func (b *planBuilder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr.Expr, error) {
-	e, err := expr.ParameterizeSession(b.ctx, e, func(part expr.Expr) (expr.Expr, error) {
+func (b *Builder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr.Expr, error) {
+	e, err := expr.ParameterizeSession(b.Context, e, func(part expr.Expr) (expr.Expr, error) {
 		i, known := b.lazyParamIndex.Find(part)
 		if !known {
 			i = len(b.lazyParams)
@@ -158,7 +168,7 @@ func (b *planBuilder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr
 			b.lazyParamIndex.Add(part, i)
 		}
 		p.LazyParams = append(p.LazyParams, i)
-		return expr.NewParam(b.firstLazyParam+i, part.Type()), b.budget.Interrupted()
+		return expr.NewParam(b.firstLazyParam+i, part.Type()), b.Budget.Interrupted()
 	})
 	if err == nil && expr.HasSubquery(e) {
 		err = pgerror.New(pgerror.InternalError, "a correlated subquery was pushed down")
@@ -168,13 +178,13 @@ func (b *planBuilder) extractLazyParams(p *plan.PushdownExpr, e expr.Expr) (expr
 
 // eachExpr replaces every expression in p with the result of change. It copies the slices first, because stages on
 // the coordinator may share them.
-func (b *planBuilder) eachExpr(p *command.PushdownExpr, change func(expr.Expr) (expr.Expr, error)) error {
+func (b *Builder) eachExpr(p *command.PushdownExpr, change func(expr.Expr) (expr.Expr, error)) error {
 	var err error
 	one := func(e *expr.Expr) {
 		if *e == nil || err != nil {
 			return
 		}
-		if err = b.budget.Interrupted(); err == nil {
+		if err = b.Budget.Interrupted(); err == nil {
 			*e, err = change(*e)
 		}
 	}

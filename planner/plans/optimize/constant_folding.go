@@ -1,15 +1,17 @@
-package bind
+package optimize
 
 import (
+	"cmp"
+
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // fold performs constant folding on the part of the plan that the coordinator executes.
-func (b *planBuilder) fold(p *plan.Plan) error {
-	f := &planFolder{&b.folder}
+func (b *Builder) fold(p *plan.Plan) error {
+	f := &planFolder{&b.Folder}
 	for i := range p.Subqueries {
-		if err := firstError(f.one(&p.Subqueries[i].Test), f.stage(p.Subqueries[i].Stage)); err != nil {
+		if err := cmp.Or(f.one(&p.Subqueries[i].Test), f.stage(p.Subqueries[i].Stage)); err != nil {
 			return err
 		}
 	}
@@ -44,9 +46,9 @@ func (f *planFolder) root(root plan.Root) error {
 				return err
 			}
 		}
-		return firstError(f.list(r.AfterRow), f.stage(r.Source))
+		return cmp.Or(f.list(r.AfterRow), f.stage(r.Source))
 	case *plan.ModifyRows:
-		return firstError(f.list(r.Returning), f.stage(r.Source))
+		return cmp.Or(f.list(r.Returning), f.stage(r.Source))
 	case *plan.Move:
 		return f.one(&r.Partition)
 	}
@@ -68,22 +70,22 @@ func (f *planFolder) stage(s plan.Stage) (err error) {
 		err = f.list(s.Args)
 	case *plan.RowsFrom:
 		for _, series := range s.Series {
-			err = firstError(err, f.list(series.Args))
+			err = cmp.Or(err, f.list(series.Args))
 		}
 	case *plan.Filter:
 		err = f.one(&s.Cond)
 	case *plan.Project:
 		err = f.list(s.Exprs)
 	case *plan.Limit:
-		err = firstError(f.one(&s.Count), f.one(&s.Offset))
+		err = cmp.Or(f.one(&s.Count), f.one(&s.Offset))
 	case *plan.Join:
-		err = firstError(f.list(s.LeftKeys), f.list(s.RightKeys), f.one(&s.Cond))
+		err = cmp.Or(f.list(s.LeftKeys), f.list(s.RightKeys), f.one(&s.Cond))
 		if s.Fallback != nil {
-			err = firstError(err, f.stage(s.Fallback.Stage))
+			err = cmp.Or(err, f.stage(s.Fallback.Stage))
 		}
 	case *plan.Apply:
 		if err = f.one(&s.Cond); s.Fallback != nil {
-			err = firstError(err, f.stage(s.Fallback.Stage))
+			err = cmp.Or(err, f.stage(s.Fallback.Stage))
 		}
 	case *plan.Colocated:
 		err = f.stage(s.Separate)
@@ -91,7 +93,7 @@ func (f *planFolder) stage(s plan.Stage) (err error) {
 		err = f.one(&s.While)
 		for i := range s.Functions {
 			frame := &s.Functions[i].Frame
-			err = firstError(err, f.one(&frame.Start.Offset), f.one(&frame.End.Offset))
+			err = cmp.Or(err, f.one(&frame.Start.Offset), f.one(&frame.End.Offset))
 		}
 	}
 	if err != nil {
@@ -99,15 +101,6 @@ func (f *planFolder) stage(s plan.Stage) (err error) {
 	}
 	for _, input := range plan.Inputs(s) {
 		if err := f.stage(input); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func firstError(errs ...error) error {
-	for _, err := range errs {
-		if err != nil {
 			return err
 		}
 	}
