@@ -7,7 +7,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/portals"
 	"github.com/ssmr/ssmr/planner/session/prepared"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
@@ -23,7 +24,7 @@ func (r *statementRun) prepare(ctx context.Context, p *ast.Prepare) error {
 		return prepared.ErrExists(p.Name)
 	}
 	st := &prepared.Statement{Name: p.Name, Text: p.Text, FromSQL: true}
-	types := bind.New(ctx, s.planner.BindConfig(ctx, st, s.names.Snapshot()))
+	types := dml.New(ctx, s.planner.BindConfig(ctx, st, s.names.Snapshot()))
 	for _, n := range p.Types {
 		t, domain, err := types.Names.TypeOrDomain(n)
 		if err = cmp.Or(types.Privileges.ErrorOr(err), types.Budget.Interrupted()); err != nil {
@@ -132,7 +133,7 @@ func (s *Session) evaluateArguments(ctx context.Context, args []ast.Expr, types 
 			format.Meter = &sessionenv.CancellationMeter{Ctx: ctx}
 			value, err := datum.ParseText(text.Text, types[i], &format)
 			if err != nil {
-				return nil, bind.At(err, a)
+				return nil, resolve.At(err, a)
 			}
 			written := datum.AppendTextMetered(nil, &value, types[i], &format, format.Meter)
 			if err := datum.ChargeBytes(format.Meter, len(written)); err != nil {

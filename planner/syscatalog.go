@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/deparse"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/session/settings"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
@@ -71,8 +72,10 @@ func (s *Session) viewColumns(snap *catalog.Snapshot, view *catalog.Table) ([]se
 func (s *Session) viewConfig(snap *catalog.Snapshot, held *memory.Reservation) bind.Config {
 	take := func(bytes int64) error { return held.Add(s.frame.Ctx, bytes) }
 	return bind.Config{
-		Catalog: snap, Format: s.settings.Derived.Format, Database: s.conn.Database, Role: s.identity.Role(), SearchPath: s.names.Path.Schemas,
-		TempSchema: s.names.TempSchema, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
+		Environment: resolve.Environment{
+			Catalog: snap, Database: s.conn.Database, Role: s.identity.Role(), SearchPath: s.names.Path.Schemas, TempSchema: s.names.TempSchema,
+		},
+		Format: s.settings.Derived.Format, Parse: dialect.Parse, Reserve: take, ReservePlanMemory: take, TimeSlices: s.backend.cfg.TimeSlices,
 	}
 }
 

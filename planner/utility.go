@@ -9,7 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/operations/admin"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 	"github.com/ssmr/ssmr/planner/session/portals"
 	"github.com/ssmr/ssmr/planner/session/prepared"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
@@ -31,7 +31,7 @@ func (s *Session) utilityColumns(tree ast.Statement) []session.Column {
 			return st.Description.Columns
 		}
 	case *ast.Explain:
-		return bind.ExplainColumns(u)
+		return dml.ExplainColumns(u)
 	case *ast.Fetch:
 		if p := s.portals.Get(u.Cursor); p != nil && !u.Move {
 			return p.Description.Columns

@@ -25,6 +25,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 	"github.com/ssmr/ssmr/tests/lib/memcluster"
 )
@@ -74,7 +75,7 @@ func (f *fixture) bind(sql string) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Environment: resolve.Environment{Catalog: f.w.UnfencedCatalog()}, PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement})
 	if err != nil {
 		f.t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
@@ -23,7 +24,7 @@ func (f *fixture) plan(sql string, params ...datum.Type) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, Params: params})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Environment: resolve.Environment{Catalog: f.w.UnfencedCatalog()}, PlacementPolicies: f.w, Params: params})
 	if err != nil {
 		f.t.Fatal(err)
 	}

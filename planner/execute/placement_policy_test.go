@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
@@ -378,7 +379,7 @@ func testPlacementPolicyDDL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: b.w.Catalog(), PlacementPolicies: b.w})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Environment: resolve.Environment{Catalog: b.w.Catalog()}, PlacementPolicies: b.w})
 	if err != nil {
 		t.Fatal(err)
 	}

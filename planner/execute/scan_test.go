@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/bubble"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
@@ -24,7 +25,7 @@ func testRepeatedScanAdaptsToResultSize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, err := define.Statement(t.Context(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w})
+	p, err := define.Statement(t.Context(), tree, bind.Config{Environment: resolve.Environment{Catalog: f.w.UnfencedCatalog()}, PlacementPolicies: f.w})
 	if err != nil {
 		t.Fatal(err)
 	}

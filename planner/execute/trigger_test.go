@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/planner/routines/routine"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
@@ -98,7 +99,7 @@ func (f *triggerFixture) plan(sql string) *plan.Plan {
 	if err != nil {
 		f.t.Fatal(err)
 	}
-	p, err := define.Statement(context.Background(), tree, bind.Config{Catalog: f.w.UnfencedCatalog(), PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement, Parse: dialect.Parse})
+	p, err := define.Statement(context.Background(), tree, bind.Config{Environment: resolve.Environment{Catalog: f.w.UnfencedCatalog()}, PlacementPolicies: f.w, DefaultPlacement: f.w.DefaultPlacement, Parse: dialect.Parse})
 	if err != nil {
 		f.t.Fatalf("%s: %v", sql, err)
 	}

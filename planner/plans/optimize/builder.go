@@ -82,7 +82,7 @@ func (b *Builder) Build(p *plan.Plan, clientParams int) error {
 	finish.BatchScans(&b.Planner, queried)
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
-	programs := append(b.writePrograms, Programs(queried, queries)...)
+	programs := append(b.writePrograms, scanPrograms(queried, queries)...)
 	if len(programs) > 0 && b.Context.Err() != nil { // cancellation may have cut the optimizer's search short
 		return context.Cause(b.Context)
 	}

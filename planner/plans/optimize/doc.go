@@ -17,7 +17,7 @@
 //	finish     changes to the finished plan
 //
 // The layers are not a pipeline. Package search plans each nested query by calling the others again, and builds stages on trial to
-// learn their cost. A trial can be discarded because nothing else refers to its stages: lists such as Programs are derived from the
+// learn their cost. A trial can be discarded because nothing else refers to its stages: lists such as the pushed-down expressions are derived from the
 // finished plan, and the other decisions are in a core.Draft.
 //
 // # Adding a rule

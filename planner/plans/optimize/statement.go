@@ -60,8 +60,8 @@ func eachStage(p *plan.Plan, queries []plan.Stage, visit func(plan.Stage)) {
 	plan.EachStage(roots, visit)
 }
 
-// Programs returns the pushed-down expressions of all scans in a finished plan.
-func Programs(p *plan.Plan, queries []plan.Stage) (list []*plan.PushdownExpr) {
+// scanPrograms returns the pushed-down expressions of all scans in a finished plan.
+func scanPrograms(p *plan.Plan, queries []plan.Stage) (list []*plan.PushdownExpr) {
 	eachStage(p, queries, func(s plan.Stage) {
 		if scan, ok := s.(*plan.Scan); ok {
 			list = append(list, &scan.Program)

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/routines/routine"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
@@ -42,7 +43,9 @@ func (cs *Stack) resolveType(ctx context.Context, snap *catalog.Snapshot, name s
 	if err != nil {
 		return routine.Type{}, withoutPosition(err)
 	}
-	b := bind.New(ctx, bind.Config{Catalog: snap, SearchPath: cs.Names.Path.Schemas, TempSchema: cs.Names.TempSchema, Database: cs.Conn.Database, Role: cs.Identity.Role()})
+	b := bind.New(ctx, bind.Config{Environment: resolve.Environment{
+		Catalog: snap, SearchPath: cs.Names.Path.Schemas, TempSchema: cs.Names.TempSchema, Database: cs.Conn.Database, Role: cs.Identity.Role(),
+	}})
 	t, err := b.Names.VariableType(parsed)
 	return t, withoutPosition(b.Privileges.ErrorOr(err))
 }

@@ -7,11 +7,12 @@ import (
 
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // aggregateBase is the first of the placeholder column numbers that represent aggregates during binding. Column
-// aggregateBase+i is the value of aggregateCollector.calls[i].
+// aggregateBase+i is the value of aggregateCollector.Calls[i].
 const aggregateBase = 1 << 24
 
 // maxCalls limits the number of distinct aggregate calls in a query. The same limit applies separately to window
@@ -24,8 +25,8 @@ func errTooManyCalls(what string) error {
 
 // aggregateCollector collects the aggregate calls of one query.
 type aggregateCollector struct {
-	binder *queryBinder
-	calls  []*expr.Aggregate
+	Binder *QueryBinder
+	Calls  []*expr.Aggregate
 	known  callIndex
 	// groupings holds the query's GROUPING calls. Column groupingBase+i is the placeholder for groupings[i].
 	groupings []groupingCall
@@ -33,8 +34,8 @@ type aggregateCollector struct {
 
 // aggregate binds an aggregate call and returns the placeholder column for its value.
 func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
-	if len(e.OrderBy) > maxResultColumns {
-		return nil, errTooManyColumns()
+	if len(e.OrderBy) > MaxResultColumns {
+		return nil, ErrTooManyColumns()
 	}
 	inner := &ClauseContext{Name: p.Name, Scope: p.Scope, inAggregate: true, aggregates: p.aggregates}
 	known, again := p.Scope.outerParamCounts(), b.ctes.rebinds // outer references of a rebound WITH query are not arguments
@@ -58,20 +59,20 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 			return nil, err
 		}
 		if x, err = expr.ResolveUnknown(x); err != nil {
-			return nil, At(err, o.Expr)
+			return nil, resolve.At(err, o.Expr)
 		}
-		if err := b.columns.system.checkSortKey(x, o.Expr); err != nil {
+		if err := b.Columns.system.checkSortKey(x, o.Expr); err != nil {
 			return nil, err
 		}
 		inputs = append(inputs, x)
 		key, err := b.collations.sortKey(collation, x)
 		if err != nil {
-			return nil, At(err, o.Expr)
+			return nil, resolve.At(err, o.Expr)
 		}
 		if key != x && isHypothetical(e) {
 			pair := []expr.Expr{args[i], x}
 			if _, err := b.collations.sortKeys(collation, pair); err != nil {
-				return nil, At(err, o.Expr)
+				return nil, resolve.At(err, o.Expr)
 			}
 			args[i], key = pair[0], pair[1]
 		} else if key != x && e.WithinGroup {
@@ -96,7 +97,7 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		if err != nil {
 			return nil, err
 		}
-		return b.columns.correlate(x, out, p.Scope)
+		return b.Columns.correlate(x, out, p.Scope)
 	}
 	switch {
 	case p.inAggregate:
@@ -109,17 +110,17 @@ func (b *ExprBinder) aggregate(e *ast.Call, p *ClauseContext) (expr.Expr, error)
 		if pe := pgerror.As(err); pe != nil && len(e.Args) > 0 && strings.HasPrefix(pe.Message, "could not identify") {
 			pe.At(e.Args[0].Position())
 		}
-		return nil, withErrorPosition(err, e, e.Args)
+		return nil, resolve.WithErrorPosition(err, e, e.Args)
 	}
-	if err := b.names.checkFunctionVersion(a.Fn.ID, a.Fn.Name); err != nil {
-		return nil, At(err, e)
+	if err := b.Names.CheckFunctionVersion(a.Fn.ID, a.Fn.Name); err != nil {
+		return nil, resolve.At(err, e)
 	}
 	x := p.aggregates.add(a, e, p)
-	if len(p.aggregates.calls) > maxCalls {
+	if len(p.aggregates.Calls) > maxCalls {
 		return nil, errTooManyCalls("aggregates")
 	}
 	x, err = result(x)
-	return x, At(err, e)
+	return x, resolve.At(err, e)
 }
 
 // newAggregate resolves an aggregate call. If a function that does not accept WITHIN GROUP is called with it, the
@@ -158,7 +159,7 @@ func (b *ExprBinder) missingWithinGroupError(e *ast.Call, p *ClauseContext) erro
 		args, order = args[:n], []expr.AggregateOrder{{Expr: args[n]}}
 	}
 	if _, err := expr.NewOrderedSet(e.Name, args, order, nil); err != nil {
-		return withErrorPosition(err, e, e.Args)
+		return resolve.WithErrorPosition(err, e, e.Args)
 	}
 	return pgerror.New(pgerror.WrongObjectType, "WITHIN GROUP is required for ordered-set aggregate %s", e.Name).At(e.Position())
 }
@@ -206,9 +207,9 @@ func (c *callIndex) position(key string, args []expr.Expr, e *ast.Call, p *Claus
 
 // add registers an aggregate call and returns its placeholder column.
 func (g *aggregateCollector) add(a *expr.Aggregate, e *ast.Call, p *ClauseContext) expr.Expr {
-	i := g.known.position(string(expr.AppendAggregate(g.binder.ctx, nil, a)), a.Exprs(), e, p, len(g.calls))
-	if i == len(g.calls) {
-		g.calls = append(g.calls, a)
+	i := g.known.position(string(expr.AppendAggregate(g.Binder.ctx, nil, a)), a.Exprs(), e, p, len(g.Calls))
+	if i == len(g.Calls) {
+		g.Calls = append(g.Calls, a)
 	}
 	return expr.NewColumn(aggregateBase+i, preserveRowType(a.Type(), a.Args), a.Fn.Name)
 }

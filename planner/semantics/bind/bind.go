@@ -2,7 +2,6 @@ package bind
 
 import (
 	"context"
-	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
@@ -10,19 +9,23 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/optimize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 	"github.com/ssmr/ssmr/planner/plans/statistics"
 	"github.com/ssmr/ssmr/planner/plans/validate"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // Config holds the catalog, session state and callbacks that a statement is bound against.
 type Config struct {
-	Catalog *catalog.Snapshot
+	resolve.Environment
+	// CreationSchema is the schema for new objects with unqualified names, or 0 if there is none.
+	CreationSchema object.OID
+	// User is the current user and SessionUser is the session user.
+	User, SessionUser string
 	// PlacementPolicies validates table placements. It is required for CREATE TABLE, ALTER TABLE and
 	// CREATE/ALTER/DROP PLACEMENT POLICY.
 	PlacementPolicies PlacementPolicies
@@ -43,9 +46,6 @@ type Config struct {
 	// Session evaluates session-dependent defaults, such as now(), for the existing rows when a column is added. If
 	// it is nil, adding such a column fails with SQLSTATE 0A000.
 	Session *sqlfn.Session
-	// Notice sends a notice to the client during planning. Notices are not repeated when a cached plan is reused.
-	// If Notice is nil, they are discarded.
-	Notice func(plan.Notice)
 	// Reserve reserves memory for values that are computed during binding. See expr.Env.Reserve.
 	Reserve func(bytes int64) error
 	// ReservePlanMemory reserves planning memory beyond the estimate based on the statement text. If it is nil,
@@ -53,23 +53,11 @@ type Config struct {
 	ReservePlanMemory func(bytes int64) error
 	// TimeSlices makes long computations share the CPU with other statements. See expr.Env.TimeSlices.
 	TimeSlices *timeslice.Scheduler
-	// Database is the database name that a three-part name must start with. If it is empty, any name is accepted.
-	Database string
 	// InitialDatabase is the name of the database that the cluster started with. DDL needs it to recognize
 	// references to that database when the session is connected to another one.
 	InitialDatabase string
-	// SearchPath lists the schemas in which unqualified names are looked up, in order; nil means pg_catalog and
-	// public. CreationSchema is the schema for new objects with unqualified names, or 0 if there is none.
-	SearchPath     []object.OID
-	CreationSchema object.OID
-	// TempSchema is the name of the schema that pg_temp refers to. The schema need not exist yet.
-	TempSchema string
 	// Cursor is true if the query belongs to a DECLARE CURSOR statement.
 	Cursor bool
-	// User is the current user and SessionUser is the session user. Role is the ID of the role that the statement
-	// runs as, which owns any objects that the statement creates.
-	User, SessionUser string
-	Role              object.RoleID
 	// NoRowSecurity makes the statement fail if row-level security would filter its rows (row_security = off).
 	NoRowSecurity bool
 	// Tenant says whether the statement sees and writes only the rows of one tenant.
@@ -100,6 +88,21 @@ type Config struct {
 	ParseSetting func(*ast.Set) (name, value string, err error)
 }
 
+// Resolver extends the lookup of names in the catalog with those that depend on expressions or on a routine's variables.
+type Resolver struct {
+	resolve.Resolver
+	Config   *Config
+	Recorded map[*resolve.StoredNames]*Bindings // see Binder.Record
+}
+
+// Changes binds the statements that change rows, which WITH can contain. Package dml implements it.
+type Changes interface {
+	// Change binds an INSERT, UPDATE or DELETE.
+	Change(ast.Statement) (*plan.Plan, error)
+	// Finish adds to p what it needs for all of its changes together.
+	Finish(p *plan.Plan)
+}
+
 // PlacementPolicies validates the use of placement policies in DDL.
 type PlacementPolicies interface {
 	// Placement validates a placement policy's name and options for t, whose columns and primary key must be
@@ -115,22 +118,15 @@ type PlacementPolicies interface {
 	Fallback(t *catalog.Table, policy string) error
 }
 
-// Statement binds and plans one statement other than DDL, which package define handles. It blocks only in
-// Config.Parse, and returns soon after ctx is canceled.
-func Statement(ctx context.Context, stmt ast.Statement, c Config) (*plan.Plan, error) {
-	b := New(ctx, c)
-	return b.Finish(b.Statement(ctx, stmt))
-}
-
 // Finish optimizes and completes p after the whole statement is bound. err is the error from binding, if any.
 func (b *Binder) Finish(p *plan.Plan, err error) (*plan.Plan, error) {
 	if err == nil {
-		err = b.finish(p)
+		err = b.Complete(p)
 	}
 	if err == nil && rule.TestBuild() {
 		err = validate.Plan(b.Context, p)
 	}
-	b.Exprs.rowTypes.release()
+	b.Exprs.RowTypes.release()
 	if err != nil {
 		return nil, b.Config.Catalog.ResolveTypeNames(err)
 	}
@@ -148,19 +144,18 @@ type Binder struct {
 	Context context.Context // the context passed to New or Statement
 	Config  Config
 
-	Budget     Budget
-	Privileges Privileges
+	Budget     resolve.Budget
+	Privileges resolve.Privileges
 	Names      Resolver
 	Exprs      ExprBinder
 
-	columns    columnBinder
-	subqueries subqueryBinder
-	queries    queryBinder
-	ctes       cteBinder
-	views      viewBinder
-	security   rowSecurityBinder
-	dml        dmlBinder
-	builder    optimize.Builder
+	Columns    ColumnBinder
+	Subqueries SubqueryBinder
+	Queries    QueryBinder
+	CTEs       CTEBinder
+	Views      ViewBinder
+	Security   RowSecurityBinder
+	Builder    optimize.Builder
 }
 
 // New returns a Binder for one statement. Use it to resolve names and bind expressions, then call Finish to
@@ -169,28 +164,25 @@ type Binder struct {
 func New(ctx context.Context, c Config) *Binder {
 	b := &Binder{Context: ctx, Config: c}
 	config, budget, privileges, names, exprs := &b.Config, &b.Budget, &b.Privileges, &b.Names, &b.Exprs
-	columns, subqueries, queries, ctes, views := &b.columns, &b.subqueries, &b.queries, &b.ctes, &b.views
-	security, dml, builder, optimizer, folder := &b.security, &b.dml, &b.builder, &b.builder.Planner, &b.builder.Folder
+	columns, subqueries, queries, ctes, views := &b.Columns, &b.Subqueries, &b.Queries, &b.CTEs, &b.Views
+	security, builder, optimizer, folder := &b.Security, &b.Builder, &b.Builder.Planner, &b.Builder.Folder
 
-	*budget = Budget{ctx: ctx, reserveValue: c.Reserve, reservePlan: c.ReservePlanMemory}
-	*privileges = Privileges{config: config}
-	*names = Resolver{config: config, budget: budget, privileges: privileges}
-	*exprs = ExprBinder{ctx: ctx, config: config, budget: budget, names: names, columns: columns, subqueries: subqueries,
-		ctes: ctes, optimizer: optimizer, params: c.paramTypes(), rowTypes: rowTypeRegistry{names: names},
-		collations: collationBinder{config: config, rowTypes: &exprs.rowTypes}}
-	*columns = columnBinder{ctx: ctx, budget: budget, names: names, privileges: privileges, optimizer: optimizer,
-		positions: make(map[*expr.Column]int)}
-	*subqueries = subqueryBinder{ctx: ctx, exprs: exprs, queries: queries, optimizer: optimizer}
-	*queries = queryBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+	*budget = resolve.NewBudget(ctx, c.Reserve, c.ReservePlanMemory)
+	*privileges = resolve.NewPrivileges(&config.Environment)
+	*names = Resolver{Resolver: resolve.NewResolver(&config.Environment, budget, privileges), Config: config}
+	*exprs = ExprBinder{Ctx: ctx, Config: config, Budget: budget, Names: names, Columns: columns, Subqueries: subqueries,
+		ctes: ctes, optimizer: optimizer, params: c.paramTypes(), RowTypes: rowTypeRegistry{names: names},
+		collations: collationBinder{config: config, rowTypes: &exprs.RowTypes}}
+	*columns = ColumnBinder{ctx: ctx, budget: budget, names: names, privileges: privileges, optimizer: optimizer,
+		Positions: make(map[*expr.Column]int)}
+	*subqueries = SubqueryBinder{ctx: ctx, Exprs: exprs, queries: queries, Optimizer: optimizer}
+	*queries = QueryBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
 		columns: columns, ctes: ctes, views: views, security: security, optimizer: optimizer}
-	*ctes = cteBinder{budget: budget, names: names, queries: queries, dml: dml, optimizer: optimizer}
-	*views = viewBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+	*ctes = CTEBinder{budget: budget, names: names, queries: queries, optimizer: optimizer}
+	*views = ViewBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
 		queries: queries, ctes: ctes, security: security}
-	*security = rowSecurityBinder{config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
+	*security = RowSecurityBinder{config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
 		views: views, folder: folder}
-	*dml = dmlBinder{ctx: ctx, config: config, budget: budget, names: names, privileges: privileges, exprs: exprs,
-		columns: columns, subqueries: subqueries, queries: queries, ctes: ctes, views: views, security: security,
-		builder: builder, optimizer: optimizer}
 	*builder = optimize.Builder{Context: ctx, Budget: budget, Folder: expr.ConstantFolder{Interrupt: ctx}}
 	*optimizer = core.Planner{Folder: folder, Rows: c.Rows, Statistics: security.statistics, Peek: c.Peek, Values: c.Values,
 		Rules: c.Rules, Grow: budget.ReserveNodes, UsesFollowedKeys: true}
@@ -204,8 +196,8 @@ func New(ctx context.Context, c Config) *Binder {
 	if c.Catalog != nil && c.Catalog.HasRenamedValues() {
 		exprs.format.Labels = c.Catalog
 	}
-	exprs.format.Meter, exprs.format.Reserve = budget, budget.reserveConstant
-	config.Format, exprs.literals = &exprs.format, expr.NewLiteralParser(&exprs.format)
+	exprs.format.Meter, exprs.format.Reserve = budget, budget.ReserveConstant
+	config.Format, exprs.Literals = &exprs.format, expr.NewLiteralParser(&exprs.format)
 	return b
 }
 
@@ -216,51 +208,8 @@ func (b *Binder) Env() *expr.Env {
 	return &expr.Env{Env: sqlfn.Env{Format: c.Format, Session: c.Session, Interrupt: b.Context, Reserve: c.Reserve, TimeSlices: c.TimeSlices}}
 }
 
-// Statement binds a statement other than DDL. The caller must pass the result to Finish.
-func (b *Binder) Statement(ctx context.Context, stmt ast.Statement) (*plan.Plan, error) {
-	b.Exprs.inliner = &inliner{}
-	if r := b.Config.Routine; r != nil && r.Stored != nil {
-		var err error
-		if stmt, err = b.enterBodyStatement(r.Stored); err != nil {
-			return nil, err
-		}
-	}
-	switch s := stmt.(type) {
-	case *ast.Select:
-		return b.dml.selectStatement(s)
-	case *ast.Insert:
-		return b.dml.insert(s)
-	case *ast.Update:
-		if b.Names.isPgDatabase(s.Table.Name) {
-			return b.dml.updateDatabases(s)
-		}
-		return b.dml.update(s)
-	case *ast.Delete:
-		return b.dml.delete(s)
-	case *ast.Merge:
-		return b.dml.merge(s)
-	case *ast.Move:
-		return b.dml.move(s)
-	case *ast.CallStatement:
-		return b.callStatement(s)
-	case *ast.Copy:
-		return b.copy(ctx, s)
-	case *ast.Explain:
-		return b.explain(ctx, s)
-	case *ast.LockTable:
-		return b.lockTable(s)
-	case *ast.ShowPlacementHistory:
-		return b.placementHistory(s)
-	case *ast.Unsupported:
-		return nil, pgerror.NotSupported("%s", s.What)
-	case nil:
-		return nil, errors.New("bind: no statement")
-	}
-	return &plan.Plan{Cacheable: ast.ClassOf(stmt).Subject == ast.TransactionSubject, Root: &plan.Utility{Statement: stmt}}, nil
-}
-
-// finish fixes the parameter types, builds the plan's stages and records its dependencies.
-func (b *Binder) finish(p *plan.Plan) error {
+// Complete fixes the parameter types, builds the plan's stages and records its dependencies.
+func (b *Binder) Complete(p *plan.Plan) error {
 	params := b.Exprs.params
 	if p.Variables = b.Exprs.variables; p.Variables != nil {
 		params = b.Exprs.paramsOfVariables()
@@ -268,18 +217,18 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if err := params.Finish(); err != nil {
 		return err
 	}
-	if err := b.queries.expandSubtables(p); err != nil {
+	if err := b.Queries.expandSubtables(p); err != nil {
 		return err
 	}
-	if err := b.queries.checkPopulated(); err != nil {
+	if err := b.Queries.checkPopulated(); err != nil {
 		return err
 	}
-	b.builder.Catalog, b.builder.ComparesSortKeys = b.Config.Catalog, b.Exprs.collations.madeKeys
-	if err := b.builder.Build(p, len(params.Types())); err != nil {
+	b.Builder.Catalog, b.Builder.ComparesSortKeys = b.Config.Catalog, b.Exprs.collations.madeKeys
+	if err := b.Builder.Build(p, len(params.Types())); err != nil {
 		return err
 	}
-	p.ConstantBytes += b.Budget.constantBytes
-	p.ExpansionBytes = b.Budget.extraBytes / 2 // about half is garbage once planning ends
+	p.ConstantBytes += b.Budget.ConstantBytes
+	p.ExpansionBytes = b.Budget.ExtraBytes / 2 // about half is garbage once planning ends
 	for i := range p.Columns {
 		c := &p.Columns[i]
 		c.Attribute = uint16(b.Config.Catalog.AttributeNumber(object.OID(c.Table), int(c.Position)))
@@ -288,25 +237,26 @@ func (b *Binder) finish(p *plan.Plan) error {
 	if e, ok := p.Root.(*plan.Explain); ok {
 		e.Plan.Params = p.Params
 	}
-	if b.builder.Planner.UsesStatistics {
+	if b.Builder.Planner.UsesStatistics {
 		p.StatsVersion = b.Config.StatisticsVersion
 	}
-	p.Assumptions = b.builder.Planner.Assumptions
-	p.NeedsValues = b.builder.Planner.NeedsValues
-	b.Names.addDependencies(p)
-	b.security.addDependencies(p)
-	p.FixesTenantFor = b.Exprs.settingCalls.guardedTable(p.Tables)
-	b.dml.finishCascades(p)
-	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.required, b.Exprs.callsVolatile
-	p.CursorRows = b.dml.cursorRows
-	p.ReadsXmin = b.columns.system.readsXmin
+	p.Assumptions = b.Builder.Planner.Assumptions
+	p.NeedsValues = b.Builder.Planner.NeedsValues
+	b.Names.AddDependencies(p)
+	b.Security.addDependencies(p)
+	p.FixesTenantFor = b.Exprs.SettingCalls.guardedTable(p.Tables)
+	if b.CTEs.Changes != nil {
+		b.CTEs.Changes.Finish(p)
+	}
+	p.RequiredPrivileges, p.CallsVolatile = b.Privileges.Required, b.Exprs.CallsVolatile
+	p.ReadsXmin = b.Columns.system.readsXmin
 	p.ExecutedPlan().ReadsXmin = p.ReadsXmin
 	switch executed := p.ExecutedPlan(); executed.Root.(type) {
 	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows, *plan.Truncate:
-		executed.Routines |= b.Exprs.routines
+		executed.Routines |= b.Exprs.Routines
 		p.Routines = executed.Routines
 	}
-	p.Cacheable = p.Cacheable && !b.Exprs.literals.DependsOnTimeOrCatalog() && !b.builder.Planner.SuitsOnlyPeekedValues &&
-		(b.Exprs.inliner == nil || !b.Exprs.inliner.uncacheable)
+	p.Cacheable = p.Cacheable && !b.Exprs.Literals.DependsOnTimeOrCatalog() && !b.Builder.Planner.SuitsOnlyPeekedValues &&
+		(b.Exprs.Inliner == nil || !b.Exprs.Inliner.uncacheable)
 	return nil
 }

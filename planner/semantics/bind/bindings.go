@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -43,8 +44,8 @@ type Bindings struct {
 	Operators map[ast.Operator]Overload
 
 	binder     *ExprBinder
-	names      *storedNames
-	selections map[*ast.Select]*selectBuilder
+	names      *resolve.StoredNames
+	selections map[*ast.Select]*SelectBuilder
 	items      map[itemKey]*FromItem
 	replace    func(ast.Expr) (expr.Expr, error) // set while Rebind is running
 }
@@ -55,46 +56,47 @@ type Overload struct {
 	Args []catalog.TypeRef
 }
 
-// record makes b record the bindings of root. n must be the names of root.
-func (b *Binder) record(root ast.Node, n *storedNames) *Bindings {
-	n.bindings = &Bindings{
+// Record makes b record the bindings of root. n must be the names of root.
+func (b *Binder) Record(root ast.Node, n *resolve.StoredNames) *Bindings {
+	m := &Bindings{
 		Catalog: b.Config.Catalog, Root: root,
 		Bound: map[ast.Expr]expr.Expr{}, Literals: map[*ast.Literal]*expr.Const{}, Columns: map[*ast.ColumnRef]*FromColumn{},
 		Arguments: map[*ast.ColumnRef]plan.Variable{}, Outputs: map[ast.Expr]int{}, Fields: map[*ast.Field]string{},
 		Stars: map[ast.Expr][]ast.SelectItem{}, Equivalents: map[ast.Expr]ast.Expr{},
 		Routines: map[*ast.Call]Overload{}, Operators: map[ast.Operator]Overload{},
-		binder: &b.Exprs, names: n, selections: map[*ast.Select]*selectBuilder{}, items: map[itemKey]*FromItem{},
+		binder: &b.Exprs, names: n, selections: map[*ast.Select]*SelectBuilder{}, items: map[itemKey]*FromItem{},
 	}
-	return n.bindings
+	if b.Names.Recorded == nil {
+		b.Names.Recorded = make(map[*resolve.StoredNames]*Bindings)
+	}
+	b.Names.Recorded[n] = m
+	return m
 }
 
-// bindings returns the Bindings of the text that is being bound, or nil if they are not recorded. The methods whose names begin
+// Bindings returns the Bindings of the text that is being bound, or nil if they are not recorded. The methods whose names begin
 // with "note" do nothing on nil.
-func (r *Resolver) bindings() *Bindings {
-	if r.stored == nil {
-		return nil
-	}
-	return r.stored.bindings
+func (r *Resolver) Bindings() *Bindings {
+	return r.Recorded[r.Stored]
 }
 
 // Tables returns the tables that the definition uses. The first element is the definition's own view, table or routine.
-func (m *Bindings) Tables() []catalog.ReferencedTable { return m.names.tables }
+func (m *Bindings) Tables() []catalog.ReferencedTable { return m.names.Tables }
 
 // Format returns the settings with which the literals were read.
-func (m *Bindings) Format() *datum.Format { return m.binder.config.Format }
+func (m *Bindings) Format() *datum.Format { return m.binder.Config.Format }
 
 // enter restores the names of the definition, until the returned function is called.
 func (m *Bindings) enter() (leave func()) {
-	r := m.binder.names
-	around := r.stored
-	r.stored = m.names
-	return func() { r.stored = around }
+	r := m.binder.Names
+	around := r.Stored
+	r.Stored = m.names
+	return func() { r.Stored = around }
 }
 
 // Type returns the type that a name in the definition denotes.
 func (m *Bindings) Type(n ast.TypeName) (catalog.TypeRef, error) {
 	defer m.enter()()
-	t, domain, err := m.binder.names.TypeOrDomain(n)
+	t, domain, err := m.binder.Names.TypeOrDomain(n)
 	if domain == nil {
 		return catalog.TypeRef{Type: t}, err
 	}
@@ -102,22 +104,22 @@ func (m *Bindings) Type(n ast.TypeName) (catalog.TypeRef, error) {
 }
 
 // Collation returns the collation that a name in the definition denotes.
-func (m *Bindings) Collation(n ast.TableName) (CollationRef, error) {
+func (m *Bindings) Collation(n ast.TableName) (resolve.CollationRef, error) {
 	defer m.enter()()
-	return m.binder.names.Collation(n)
+	return m.binder.Names.Collation(n)
 }
 
 // ColumnName returns the current name of the column of t that the definition assigns under the given name.
 func (m *Bindings) ColumnName(t *catalog.Table, name string) string {
-	return m.names.currentColumnName(t, name)
+	return m.names.CurrentColumnName(t, name)
 }
 
 // OutputTypes returns the types of the output columns of a query in the definition. It returns nil for a query that was
 // rewritten, such as a recursive one.
 func (m *Bindings) OutputTypes(s *ast.Select) (types []datum.Type) {
 	if sel := m.selections[s]; sel != nil {
-		for i := range sel.items {
-			types = append(types, sel.items[i].x.Type())
+		for i := range sel.Items {
+			types = append(types, sel.Items[i].X.Type())
 		}
 	}
 	return types
@@ -138,7 +140,7 @@ func (m *Bindings) isRebinding() bool { return m != nil && m.replace != nil }
 
 // expr wraps ExprBinder.expr and records the result.
 func (m *Bindings) expr(e ast.Expr, p *ClauseContext) (x expr.Expr, err error) {
-	if err := m.binder.budget.reserveMemory(nodeBytes); err != nil {
+	if err := m.binder.Budget.ReserveMemory(resolve.NodeBytes); err != nil {
 		return nil, err
 	}
 	if m.replace != nil {
@@ -160,13 +162,13 @@ func (m *Bindings) stringLiteral(l *ast.Literal) *expr.Const {
 		// The field of a row constructor is first read as text, and again when the row gets a composite type.
 		if m.Literals[l] == nil || !t.Is(datum.Text) {
 			m.Literals[l] = expr.NewConst(v, t)
-			m.binder.names.noteAllFields(t)
+			m.binder.Names.NoteAllFields(t)
 		}
 	}
-	return m.binder.literals.WithObserver(note).String(l.Text)
+	return m.binder.Literals.WithObserver(note).String(l.Text)
 }
 
-func (m *Bindings) noteSelection(s *ast.Select, sel *selectBuilder) {
+func (m *Bindings) noteSelection(s *ast.Select, sel *SelectBuilder) {
 	if m != nil {
 		m.selections[s] = sel
 	}
@@ -191,23 +193,23 @@ func (m *Bindings) noteArgument(e *ast.ColumnRef, v *variableMatch) {
 }
 
 // noteStar records the columns that e has expanded to.
-func (m *Bindings) noteStar(e ast.Expr, columns []outputColumn) {
+func (m *Bindings) noteStar(e ast.Expr, columns []OutputColumn) {
 	if m == nil {
 		return
 	}
 	items := make([]ast.SelectItem, len(columns))
 	for i, c := range columns {
-		items[i] = ast.SelectItem{Expr: selectField(e, c.name), Alias: c.name}
+		items[i] = ast.SelectItem{Expr: SelectField(e, c.Name), Alias: c.Name}
 		ref, isName := items[i].Expr.(*ast.ColumnRef)
 		switch {
 		case c.origin != nil:
-			ref = &ast.ColumnRef{Parts: []string{c.name}}
+			ref = &ast.ColumnRef{Parts: []string{c.Name}}
 			items[i].Expr = ref
 			m.noteColumn(ref, c.origin)
 		case isName:
-			m.noteArgument(ref, m.binder.findVariable(ref.Parts))
+			m.noteArgument(ref, m.binder.FindVariable(ref.Parts))
 		}
-		m.Bound[items[i].Expr] = c.x
+		m.Bound[items[i].Expr] = c.X
 	}
 	m.Stars[e] = items
 }
@@ -235,8 +237,18 @@ func (m *Bindings) noteOperator(op ast.Operator, d *catalog.Definition) {
 
 // equivalent binds e as same, which is the usual notation for it.
 func (b *ExprBinder) equivalent(e, same ast.Expr, p *ClauseContext) (expr.Expr, error) {
-	if m := b.names.bindings(); m != nil && !m.isRebinding() {
+	if m := b.Names.Bindings(); m != nil && !m.isRebinding() {
 		m.Equivalents[e] = same
 	}
 	return b.Expr(same, p)
+}
+
+// SelectField returns x.name for x.*, or (x).name for (x).*.
+func SelectField(star ast.Expr, name string) ast.Expr {
+	if ref, ok := star.(*ast.ColumnRef); ok {
+		return &ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), name)}
+	}
+	field := *star.(*ast.Field)
+	field.Name = name
+	return &field
 }

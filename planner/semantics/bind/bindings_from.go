@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -13,14 +14,14 @@ type FromItem struct {
 	// Name is the name or alias in the text. It may be empty.
 	Name string
 	// Relation is the zero value unless the item names a table, a view, a sequence or a system relation.
-	Relation ResolvedRelation
+	Relation resolve.Relation
 	// IsMerged means that the item has the columns that a join merges.
 	IsMerged bool
 	// Columns lists the columns that * would expand to now, in order.
 	Columns []*FromColumn
 
 	row FromColumn    // stands for the whole row
-	all []*FromColumn // parallel to scopeRelation.columns
+	all []*FromColumn // parallel to ScopeRelation.Columns
 }
 
 // FromColumn is a column of a FromItem, or its whole row.
@@ -77,15 +78,15 @@ func (m *Bindings) itemAt(key itemKey) *FromItem {
 	return item
 }
 
-// noteRelation records the relation that e names.
-func (m *Bindings) noteRelation(e *ast.Table, t ResolvedRelation) {
+// NoteRelation records the relation that e names.
+func (m *Bindings) NoteRelation(e *ast.Table, t resolve.Relation) {
 	if m != nil {
 		m.itemAt(itemKey{position: e.Position()}).Relation = t
 	}
 }
 
-// noteItem links r and its columns to the item for e.
-func (m *Bindings) noteItem(e ast.Node, r *scopeRelation) {
+// NoteItem links r and its columns to the item for e.
+func (m *Bindings) NoteItem(e ast.Node, r *ScopeRelation) {
 	if m == nil {
 		return
 	}
@@ -95,7 +96,7 @@ func (m *Bindings) noteItem(e ast.Node, r *scopeRelation) {
 	}
 	item := m.link(itemKey{position: e.Position()}, r)
 	if fn, ok := e.(*ast.TableFunc); ok && fn.ColumnDefs == nil && namesDependOnCall(fn, item) {
-		for i, c := range r.columns {
+		for i, c := range r.Columns {
 			if c.field == nil {
 				item.all[i].Own = ""
 			}
@@ -108,20 +109,20 @@ func namesDependOnCall(fn *ast.TableFunc, item *FromItem) bool {
 	return fn.RowsFrom != nil || len(item.Columns) == 1 || fn.Ordinality && len(item.Columns) == 2
 }
 
-// noteMerged is like noteItem for the columns that a join merges.
-func (m *Bindings) noteMerged(e *ast.Join, r *scopeRelation) {
+// noteMerged is like NoteItem for the columns that a join merges.
+func (m *Bindings) noteMerged(e *ast.Join, r *ScopeRelation) {
 	if m != nil {
 		m.link(itemKey{e.Position(), true}, r)
 	}
 }
 
-func (m *Bindings) link(key itemKey, r *scopeRelation) *FromItem {
+func (m *Bindings) link(key itemKey, r *ScopeRelation) *FromItem {
 	item := m.itemAt(key)
 	if len(item.all) == 0 {
-		item.Name = r.name
+		item.Name = r.Name
 	}
-	for _, c := range r.columns[min(len(item.all), len(r.columns)):] {
-		column := &FromColumn{Item: item, Name: c.name, Own: cmp.Or(c.ownName, c.name), Source: c.origin}
+	for _, c := range r.Columns[min(len(item.all), len(r.Columns)):] {
+		column := &FromColumn{Item: item, Name: c.Name, Own: cmp.Or(c.ownName, c.Name), Source: c.origin}
 		if c.drift == addedSince {
 			column.Name = ""
 		}
@@ -131,19 +132,19 @@ func (m *Bindings) link(key itemKey, r *scopeRelation) *FromItem {
 		}
 	}
 	r.item = item
-	for i := range r.columns {
-		r.columns[i].origin = item.all[i]
+	for i := range r.Columns {
+		r.Columns[i].origin = item.all[i]
 	}
 	return item
 }
 
 // linkMergeSource links r to the source of a MERGE. r is a WITH query of the rewritten statement, which begins with the
-// source's columns. The columns of a join without an alias are linked by mergeSourceJoin.split.
-func (m *Bindings) linkMergeSource(r *scopeRelation) {
+// source's columns. The columns of a join without an alias are linked by MergeSourceJoin.split.
+func (m *Bindings) linkMergeSource(r *ScopeRelation) {
 	r.item = m.Item(m.Root.(*ast.Merge).Source)
-	source := m.binder.ctes.mergeTarget.sourceColumns
-	for i := range min(len(source), len(r.columns)) {
-		r.columns[i].origin = source[i]
+	source := m.binder.ctes.MergeTarget.sourceColumns
+	for i := range min(len(source), len(r.Columns)) {
+		r.Columns[i].origin = source[i]
 	}
 }
 
@@ -162,30 +163,30 @@ func (m *Bindings) noteColumn(ref *ast.ColumnRef, c *FromColumn) {
 }
 
 // noteWholeRow records that ref denotes the whole row of r.
-func (m *Bindings) noteWholeRow(ref *ast.ColumnRef, r *scopeRelation) {
+func (m *Bindings) noteWholeRow(ref *ast.ColumnRef, r *ScopeRelation) {
 	if m != nil && r.item != nil {
 		m.noteColumn(ref, &r.item.row)
 	}
 }
 
 // noteRow records the row of t that a row security condition applies to.
-func (m *Bindings) noteRow(t *catalog.Table, r *scopeRelation) {
+func (m *Bindings) noteRow(t *catalog.Table, r *ScopeRelation) {
 	if m != nil {
 		m.Row = m.link(itemKey{}, r)
 		m.Row.Relation.Table = t
 	}
 }
 
-// omitUnnamedKeys removes the dependencies on hidden key columns that the text does not name. The rewrite of a MERGE reads them, and
+// OmitUnnamedKeys removes the dependencies on hidden key columns that the text does not name. The rewrite of a MERGE reads them, and
 // a dump drops them when it adds the primary keys.
-func (m *Bindings) omitUnnamedKeys() {
+func (m *Bindings) OmitUnnamedKeys() {
 	named := map[string]bool{}
 	for ref, c := range m.Columns {
 		named[c.Own] = named[c.Own] || ref.Position() > 0
 	}
-	for i, n := range m.names.tables {
+	for i, n := range m.names.Tables {
 		if t := m.Catalog.TableByOID(n.Table); t != nil {
-			m.names.tables[i].Used = slices.DeleteFunc(n.Used, func(c int) bool { return t.Columns[c].Hidden && !named[t.Columns[c].Name] })
+			m.names.Tables[i].Used = slices.DeleteFunc(n.Used, func(c int) bool { return t.Columns[c].Hidden && !named[t.Columns[c].Name] })
 		}
 	}
 }

@@ -9,17 +9,17 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // call binds a call of a function, aggregate or window function.
 func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
-	if err := b.names.checkQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
+	if err := b.Names.CheckQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
 		return nil, err
 	}
-	e = b.config.withoutVoidParams(e)
+	e = b.Config.withoutVoidParams(e)
 	if x, err := b.userCall(e, p); x != nil || err != nil {
 		return x, err
 	}
@@ -36,7 +36,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if expr.IsInternal(e.Name) || !b.names.hasFunction(e) && !setReturning(e) {
+	if expr.IsInternal(e.Name) || !b.Names.HasFunction(e) && !SetReturning(e) {
 		args, err := b.list(e.Args, p)
 		if err != nil {
 			return nil, err
@@ -57,7 +57,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	case strings.HasPrefix(e.Name, "jsonb_path_") && strings.HasSuffix(e.Name, "_tz"): // the _tz variants compare dates
 		return nil, pgerror.NotSupported("function %s", e.Name).At(e.Position())
 	}
-	if setReturning(e) {
+	if SetReturning(e) {
 		if p.series != nil {
 			return p.series.column(b, e, p)
 		}
@@ -78,7 +78,7 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return expr.NewConst(datum.NewInt(int64(domain.Type().OID)), datum.RegType), nil
 			}
 		}
-		if len(b.names.tables) > 0 && b.columns.system.asksAgeOfRow(e, x) {
+		if len(b.Names.Tables) > 0 && b.Columns.system.asksAgeOfRow(e, x) {
 			return nil, errXminAsTransactionID()
 		}
 		if e.Name == "width_bucket" && len(x) == 2 {
@@ -86,12 +86,12 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 				return nil, err
 			}
 		}
-		call, err := expr.NewFunction(builtinName(e), x...)
+		call, err := expr.NewFunction(resolve.BuiltinName(e), x...)
 		if err != nil {
 			return nil, err
 		}
 		b.noteBuiltinCall(e, call, p)
-		if (e.Name == "unaccent" || e.Name == "ts_lexize") && b.names.removesAllAccents() {
+		if (e.Name == "unaccent" || e.Name == "ts_lexize") && b.Names.RemovesAllAccents() {
 			return expr.WithAllAccents(call)
 		}
 		return call, nil
@@ -100,24 +100,16 @@ func (b *ExprBinder) call(e *ast.Call, p *ClauseContext) (expr.Expr, error) {
 
 // noteBuiltinCall records the side effects of a call of a built-in function.
 func (b *ExprBinder) noteBuiltinCall(e *ast.Call, call expr.Expr, p *ClauseContext) {
-	b.callsVolatile = b.callsVolatile || expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile
+	b.CallsVolatile = b.CallsVolatile || expr.HasVolatileSessionCall(call) || expr.VolatilityOf(call) == expr.Volatile
 	if slices.Contains(stateWriters, e.Name) {
-		b.noteStateChanges(call)
+		b.NoteStateChanges(call)
 	}
 	if p.arguments == nil { // an inlined function must behave like one that is called
-		b.settingCalls.note(e, call, p.Scope)
+		b.SettingCalls.note(e, call, p.Scope)
 	}
 	if e.Name == "pg_logical_emit_message" { // like a routine, it writes in the statement's transaction
-		b.noteCall(expr.Volatile)
+		b.NoteCall(expr.Volatile)
 	}
-}
-
-// builtinName returns the name under which package expr knows a scalar function. That of ssmr's own includes the schema.
-func builtinName(e *ast.Call) string {
-	if e.Schema == plan.VirtualSchema && e.Name == "leader" {
-		return e.Schema + "." + e.Name
-	}
-	return e.Name
 }
 
 // inputFunctionAsCast converts a call of a type's input function, such as uuid_in(x::cstring) or
@@ -195,7 +187,7 @@ func rewriteVariadic(e *ast.Call) ast.Expr {
 			op = "#>>"
 		}
 		value := &ast.Cast{Pos: e.Pos, X: e.Args[0], Type: ast.TypeName{Pos: e.Pos, Name: kind}}
-		return &ast.Binary{Pos: e.Pos, Op: builtinOperator(op), L: value, R: e.Args[1]}
+		return &ast.Binary{Pos: e.Pos, Op: BuiltinOperator(op), L: value, R: e.Args[1]}
 	}
 	switch e.Name {
 	case "format", "json_build_array", "json_build_object", "jsonb_build_array", "jsonb_build_object", "num_nulls", "num_nonnulls",
@@ -232,7 +224,7 @@ func rejectAggregateSyntax(e *ast.Call) error {
 	switch {
 	case e.Star:
 		if _, err := expr.ResolveFunction(e.Name, nil); err != nil {
-			return At(err, e)
+			return resolve.At(err, e)
 		}
 		what = e.Name + "(*)"
 	case e.Distinct:
@@ -258,17 +250,17 @@ func valueFunction(e *ast.Value) (expr.Expr, error) {
 	}
 	x, err := expr.NewFunction(name)
 	if err != nil {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
 	if e.Precision >= 0 {
 		x, err = expr.NewCast(x, x.Type().WithMod(int32(min(e.Precision, 6))))
 	}
-	return x, At(err, e)
+	return x, resolve.At(err, e)
 }
 
 // cast binds CAST(x AS type).
 func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
-	t, domain, err := b.names.TypeOrDomain(e.Type)
+	t, domain, err := b.Names.TypeOrDomain(e.Type)
 	if err != nil {
 		return nil, err
 	}
@@ -286,10 +278,10 @@ func (b *ExprBinder) cast(e *ast.Cast, p *ClauseContext) (expr.Expr, error) {
 		return nil, err
 	}
 	if domain == nil {
-		b.columns.noteDomain(x, checked.Domain{}) // x may be the operand itself
+		b.Columns.NoteDomain(x, checked.Domain{}) // x may be the operand itself
 		return x, nil
 	}
-	b.columns.noteDomain(x, b.castOperandDomain(e.X).Or(checked.OfColumn(domain)))
+	b.Columns.NoteDomain(x, b.castOperandDomain(e.X).Or(checked.OfColumn(domain)))
 	if p.KeepsDomains && len(domain.Checks) == 0 {
 		return domain.Cast(x)
 	}
@@ -302,7 +294,7 @@ func (b *ExprBinder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (ex
 	a, ok := e.(*ast.Array)
 	elem, isArray := t.Elem()
 	if !ok || !isArray || len(a.Elems) == 0 {
-		return b.exprAs(e, t, expr.Explicit, p)
+		return b.ExprAs(e, t, expr.Explicit, p)
 	}
 	list := make([]expr.Expr, len(a.Elems))
 	for i, x := range a.Elems {
@@ -320,14 +312,14 @@ func (b *ExprBinder) castOperand(e ast.Expr, t datum.Type, p *ClauseContext) (ex
 	for i, x := range list {
 		var err error
 		if list[i], err = castTo(x, elem, a.Elems[i], a.Elems[i]); err == nil {
-			err = b.budget.Interrupted()
+			err = b.Budget.Interrupted()
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	x, err := expr.NewArrayOf(b.ctx, t, list...)
-	return x, At(err, a)
+	x, err := expr.NewArrayOf(b.Ctx, t, list...)
+	return x, resolve.At(err, a)
 }
 
 // castTo casts x, the bound form of operand, to type t. n is the cast's syntax node, used for error positions.
@@ -336,7 +328,7 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 		return nil, pgerror.New(pgerror.CannotCoerce, "cannot cast type %s to %s", x.Type().WithMod(-1), t.WithMod(-1)).At(n.Position())
 	}
 	x, err := expr.NewCast(x, t)
-	return x, withErrorPosition(err, n, []ast.Expr{operand})
+	return x, resolve.WithErrorPosition(err, n, []ast.Expr{operand})
 }
 
 // applyDomainChecks wraps x in an expression that enforces the domain's constraints. It calls no function of the
@@ -344,38 +336,38 @@ func castTo(x expr.Expr, t datum.Type, n, operand ast.Expr) (expr.Expr, error) {
 func (b *ExprBinder) applyDomainChecks(x expr.Expr, domain *catalog.ColumnDomain) (expr.Expr, error) {
 	result := checked.OfColumn(domain)
 	domain = b.checkedDomain(x).Remaining(domain)
-	if err := b.budget.reserveMemory(checksBytes(domain.Checks)); err != nil {
+	if err := b.Budget.ReserveMemory(resolve.ChecksBytes(domain.Checks)); err != nil {
 		return nil, err
 	}
-	if err := b.useCalls(catalog.CheckRoutines(domain.Checks)); err != nil {
+	if err := b.UseCalls(catalog.CheckRoutines(domain.Checks)); err != nil {
 		return nil, err
 	}
 	x, err := domain.WithChecks(x)
 	if err != nil {
 		return nil, err
 	}
-	b.columns.noteDomain(x, result)
+	b.Columns.NoteDomain(x, result)
 	return x, nil
 }
 
 // declaredDomain returns the domain of e, which the bound expression does not retain. It
 // returns nil if e has no domain. e must already have been bound successfully.
 func (b *ExprBinder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.ColumnDomain {
-	known := b.columns.domains.common(e)
-	if d := b.config.Catalog.Definitions.Get(known.OID); d != nil {
-		return b.names.useDomain(d, known.Array)
+	known := b.Columns.Domains.common(e)
+	if d := b.Config.Catalog.Definitions.Get(known.OID); d != nil {
+		return b.Names.UseDomain(d, known.Array)
 	}
 	switch e := e.(type) { // the domains of columns are not followed in all contexts
 	case *ast.Cast:
-		_, domain, _ := b.names.TypeOrDomain(e.Type)
+		_, domain, _ := b.Names.TypeOrDomain(e.Type)
 		return domain
 	case *ast.ColumnRef:
 		if e.Star {
 			return nil
 		}
-		found, _, err := b.columns.findColumn(p.Scope, e)
-		if c := b.config.Catalog.ColumnOf(found.table, int(found.attr)); err == nil && c != nil {
-			return b.names.columnDomain(c)
+		found, _, err := b.Columns.findColumn(p.Scope, e)
+		if c := b.Config.Catalog.ColumnOf(found.table, int(found.Attr)); err == nil && c != nil {
+			return b.Names.ColumnDomain(c)
 		}
 	}
 	return nil
@@ -385,7 +377,7 @@ func (b *ExprBinder) declaredDomain(e ast.Expr, p *ClauseContext) *catalog.Colum
 // nextval('s') and related functions to regclass. Otherwise the name would be resolved in the search path of
 // whichever session runs the query.
 func (b *ExprBinder) withSequenceClass(e *ast.Call, p *ClauseContext) []ast.Expr {
-	if b.names.stored == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
+	if b.Names.Stored == nil && p.Sequences == nil || !expr.TakesSequence(e.Name) || len(e.Args) == 0 {
 		return e.Args
 	}
 	l, ok := e.Args[0].(*ast.Literal)

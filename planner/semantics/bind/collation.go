@@ -10,10 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -27,88 +27,6 @@ const (
 	indeterminateCollation = "42P22"
 )
 
-// CollationRef identifies a predefined collation by its stored name (see collatefn.NameOf), or another one by its OID. The zero
-// value is the default collation of the database.
-type CollationRef struct {
-	Name string
-	OID  object.OID
-}
-
-// In returns the definition of the collation.
-func (c CollationRef) In(snap *catalog.Snapshot) catalog.Collation {
-	if d := snap.Definitions.Get(c.OID); d != nil && d.Collation != nil {
-		return *d.Collation
-	}
-	if c.Name == "" {
-		return snap.DefaultCollation()
-	}
-	predefined, _ := catalog.PredefinedCollation(collatefn.NameOf(c.Name))
-	if collatefn.HasCaseRules(c.Name) {
-		predefined.CType = predefined.Locale
-	}
-	return predefined
-}
-
-func (c CollationRef) name(snap *catalog.Snapshot) string {
-	if d := snap.Definitions.Get(c.OID); d != nil {
-		return d.Name
-	}
-	return cmp.Or(collatefn.NameOf(c.Name), "default")
-}
-
-func (c CollationRef) equals(other CollationRef) bool {
-	return c == other || c.OID == other.OID && catalog.SameCollation(c.Name, other.Name)
-}
-
-// predefinedCollation returns the reference to the collation c of schema pg_catalog.
-func (r *Resolver) predefinedCollation(name string, c catalog.Collation) (CollationRef, error) {
-	tag, _ := collatefn.ParseLocale(c.Locale)
-	snap := r.config.Catalog
-	switch {
-	case tag == "" || r.stored != nil && r.stored.unconverted:
-		return CollationRef{Name: name}, nil
-	case c.ICU && snap.Cluster.Has(format.CaseRules):
-		return CollationRef{Name: collatefn.ICUReference(name)}, nil
-	case c.ICU || !snap.Cluster.Has(format.LibcCollations):
-		return CollationRef{Name: name}, nil
-	}
-	_, err := collatefn.LibcTag(tag)
-	return CollationRef{Name: collatefn.LibcReference(name)}, err
-}
-
-// Collation looks up a collation.
-func (r *Resolver) Collation(n ast.TableName) (CollationRef, error) {
-	snap, path := r.config.Catalog, r.SearchPath()
-	if n.Schema == "" || n.Schema == "pg_catalog" {
-		switch n.Name {
-		case "default":
-			return CollationRef{}, nil
-		case "C", "POSIX", "ucs_basic":
-			return CollationRef{Name: n.Name}, nil
-		}
-		if c, ok := catalog.PredefinedCollation(n.Name); ok {
-			ref, err := r.predefinedCollation(n.Name, c)
-			return ref, At(err, n)
-		}
-	}
-	if n.Schema != "" {
-		schema := r.LookupSchema(n.Schema)
-		if schema == nil {
-			return CollationRef{}, At(UndefinedSchemaError(n.Schema), n)
-		}
-		path = []object.OID{schema.ID}
-	}
-	for _, schema := range path {
-		name := catalog.QualifiedName{Schema: schema, Name: n.Name, Space: catalog.CollationNames}
-		if d := snap.Definition(name); d != nil {
-			r.dependOnDefinition(d)
-			return CollationRef{OID: d.OID}, nil
-		}
-		r.searchPathMisses = append(r.searchPathMisses, name)
-	}
-	return CollationRef{}, pgerror.New(pgerror.UndefinedObject, "collation %q for encoding \"UTF8\" does not exist", QualifiedName(n)).At(n.Position())
-}
-
 // CheckCollatable fails unless values of type t can have a collation.
 func CheckCollatable(t datum.Type) error {
 	if !t.IsCollatable() {
@@ -119,22 +37,22 @@ func CheckCollatable(t datum.Type) error {
 
 // derivation is the collation of an expression. It is immutable, and nil stands for the implicit default collation.
 type derivation struct {
-	collation CollationRef
+	collation resolve.CollationRef
 	explicit  bool // it comes from a COLLATE clause
 	// conflict is a second collation of the same strength. It makes an explicit derivation an error, and an implicit
 	// one indeterminate.
-	conflict *CollationRef
+	conflict *resolve.CollationRef
 	// unicode keeps Unicode's character classes although the collation may be "C". See catalog.Column.UsesCType.
 	unicode bool
 	// fields is set only for an anonymous row, which has no collation itself. It holds the derivation of each field.
 	fields []*derivation
 }
 
-// columnCollation returns the derivation of a reference to c.
-func columnCollation(c *catalog.Column) *derivation {
+// ColumnCollation returns the derivation of a reference to c.
+func ColumnCollation(c *catalog.Column) *derivation {
 	switch {
 	case c.Collation != "" || c.UserCollation != 0:
-		return &derivation{collation: CollationRef{c.Collation, c.UserCollation}, unicode: !c.UsesCType}
+		return &derivation{collation: resolve.CollationRef{Name: c.Collation, OID: c.UserCollation}, unicode: !c.UsesCType}
 	case c.Type.Is(datum.Name):
 		return systemCollation()
 	}
@@ -143,7 +61,7 @@ func columnCollation(c *catalog.Column) *derivation {
 
 // systemCollation returns the derivation of the columns of system relations.
 func systemCollation() *derivation {
-	return &derivation{collation: CollationRef{Name: "C"}, unicode: true}
+	return &derivation{collation: resolve.CollationRef{Name: "C"}, unicode: true}
 }
 
 // rowCollation returns the derivation of an anonymous row.
@@ -170,13 +88,13 @@ func implicitCollation(c expr.Collation) *derivation {
 	if c == (expr.Collation{}) {
 		return nil
 	}
-	return &derivation{collation: CollationRef{c.Name, object.OID(c.OID)}}
+	return &derivation{collation: resolve.CollationRef{Name: c.Name, OID: object.OID(c.OID)}}
 }
 
-// resultRow returns the domains and collations of a statement's result columns.
-func resultRow(items []outputColumn) (row checked.Row) {
+// ResultRow returns the domains and collations of a statement's result columns.
+func ResultRow(items []OutputColumn) (row checked.Row) {
 	for i := range items {
-		row.Set(i, items[i].collation.addTo(items[i].known, maxCollatedNesting))
+		row.Set(i, items[i].collation.addTo(items[i].Known, maxCollatedNesting))
 	}
 	return row
 }
@@ -193,13 +111,13 @@ func (d *derivation) addTo(known checked.Domain, levels int) checked.Domain {
 	}
 	var fields checked.Row
 	for i := range max(len(d.fields), len(known.Fields)) {
-		fields.Set(i, derivationAt(d.fields, i).addTo(known.Fields.At(i), levels-1))
+		fields.Set(i, DerivationAt(d.fields, i).addTo(known.Fields.At(i), levels-1))
 	}
 	known.Fields = fields.Record().Fields
 	return known
 }
 
-// derivationsOf returns the derivations of the columns of a result of resultRow.
+// derivationsOf returns the derivations of the columns of a result of ResultRow.
 func derivationsOf(row checked.Row) (list []*derivation) {
 	for _, column := range row {
 		list = append(list, cmp.Or(implicitCollation(column.Collation), rowCollation(derivationsOf(column.Fields))))
@@ -207,12 +125,12 @@ func derivationsOf(row checked.Row) (list []*derivation) {
 	return list
 }
 
-// asColumn returns the derivation of a reference to a subquery's column that has the derivation d.
-func (d *derivation) asColumn() *derivation {
+// AsColumn returns the derivation of a reference to a subquery's column that has the derivation d.
+func (d *derivation) AsColumn() *derivation {
 	switch {
 	case d == nil || !d.explicit:
 		return d
-	case d.collation == CollationRef{}:
+	case d.collation == resolve.CollationRef{}:
 		return nil
 	}
 	return &derivation{collation: d.collation}
@@ -246,7 +164,7 @@ func (c *collationBinder) combine(a, b *derivation) *derivation {
 			return a
 		}
 		return b
-	case a.conflict != nil || a.collation.equals(b.collation) && b.conflict == nil:
+	case a.conflict != nil || a.collation.Equals(b.collation) && b.conflict == nil:
 		return a
 	case b.conflict != nil:
 		return b
@@ -278,7 +196,7 @@ func (c *collationBinder) finish(e ast.Expr, x expr.Expr, outer *derivation) (_ 
 
 // withCType makes a call that classifies characters follow the collation of its arguments.
 func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, error) {
-	var ref CollationRef
+	var ref resolve.CollationRef
 	if d != nil {
 		if d.unicode || d.conflict != nil {
 			return x, nil
@@ -290,7 +208,7 @@ func (c *collationBinder) withCType(d *derivation, x expr.Expr) (expr.Expr, erro
 
 // mismatch returns the error for a derivation with a conflict.
 func (c *collationBinder) mismatch(d *derivation) error {
-	a, b := d.collation.name(c.config.Catalog), d.conflict.name(c.config.Catalog)
+	a, b := d.collation.DisplayName(c.config.Catalog), d.conflict.DisplayName(c.config.Catalog)
 	if d.explicit {
 		return pgerror.New(collationMismatch, "collation mismatch between explicit collations %q and %q", a, b)
 	}
@@ -335,7 +253,7 @@ func (c *collationBinder) localeOf(d *derivation, t datum.Type) (string, error) 
 
 // rowLocales returns the locales of the fields of a row. The strings in a nested row have the default collation.
 func (c *collationBinder) rowLocales(d *derivation, t datum.Type) (string, error) {
-	ofDatabase, row := c.config.Catalog.DefaultCollation().Tag, c.rowTypes.fields(t)
+	ofDatabase, row := c.config.Catalog.DefaultCollation().Tag, c.rowTypes.Fields(t)
 	if row == nil {
 		return ofDatabase, nil
 	}
@@ -344,7 +262,7 @@ func (c *collationBinder) rowLocales(d *derivation, t datum.Type) (string, error
 		var err error
 		if holdsRows(field) {
 			locales[i] = ofDatabase
-		} else if locales[i], err = c.localeOf(derivationAt(fields, i), field); err != nil {
+		} else if locales[i], err = c.localeOf(DerivationAt(fields, i), field); err != nil {
 			return "", err
 		}
 	}
@@ -362,15 +280,15 @@ func (c *collationBinder) fieldCollations(d *derivation, t datum.Type) (list []*
 		return d.fields
 	}
 	for i := range columns {
-		list = append(list, columnCollation(&columns[i]))
+		list = append(list, ColumnCollation(&columns[i]))
 	}
 	return list
 }
 
 // fieldCollation returns the derivation of the named field of a row that has the type t and the derivation d.
 func (b *ExprBinder) fieldCollation(t datum.Type, d *derivation, name string) *derivation {
-	if row := b.rowTypes.fields(t); row != nil && slices.Contains(row.Names, name) {
-		return derivationAt(b.collations.fieldCollations(d, t), slices.Index(row.Names, name)).asColumn()
+	if row := b.RowTypes.Fields(t); row != nil && slices.Contains(row.Names, name) {
+		return DerivationAt(b.collations.fieldCollations(d, t), slices.Index(row.Names, name)).AsColumn()
 	}
 	return nil
 }
@@ -435,23 +353,23 @@ func (b *ExprBinder) collate(e *ast.Collate, p *ClauseContext) (expr.Expr, error
 	if err != nil {
 		return nil, err
 	}
-	stored := b.names.stored != nil && !b.names.stored.recording // earlier versions accepted any type
+	stored := b.Names.Stored != nil && !b.Names.Stored.Recording // earlier versions accepted any type
 	if err := CheckCollatable(x.Type()); err != nil && !stored {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
-	ref, err := b.names.Collation(e.Name)
+	ref, err := b.Names.Collation(e.Name)
 	if err != nil {
 		return nil, err
 	}
-	snap := b.config.Catalog
+	snap := b.Config.Catalog
 	b.collations.inputs = &derivation{collation: ref, explicit: true}
-	if p.NoSubqueries == nil && !b.names.bindings().isRebinding() { // only a printed definition needs the clause
+	if p.NoSubqueries == nil && !b.Names.Bindings().isRebinding() { // only a printed definition needs the clause
 		return x, nil
 	}
 	if x, err = expr.ResolveUnknown(x); err == nil {
-		x, err = expr.NewCollateClause(x, cmp.Or(ref.Name, ref.name(snap)), uint32(ref.OID))
+		x, err = expr.NewCollateClause(x, cmp.Or(ref.Name, ref.DisplayName(snap)), uint32(ref.OID))
 	}
-	return x, At(err, e)
+	return x, resolve.At(err, e)
 }
 
 // separateExpr binds an expression that does not contribute to the collation of the enclosing one, and returns its
@@ -479,7 +397,7 @@ func (b *ExprBinder) separateList(list []ast.Expr, p *ClauseContext) (values []e
 func (c *collationBinder) pairwiseKeys(op string, left, right []expr.Expr, ofLeft, ofRight []*derivation) error {
 	for i := 0; isInequality(op) && i < min(len(left), len(right)); i++ {
 		pair := []expr.Expr{left[i], right[i]}
-		if _, err := c.sortKeys(c.combine(derivationAt(ofLeft, i), derivationAt(ofRight, i)), pair); err != nil {
+		if _, err := c.sortKeys(c.combine(DerivationAt(ofLeft, i), DerivationAt(ofRight, i)), pair); err != nil {
 			return err
 		}
 		left[i], right[i] = pair[0], pair[1]
@@ -487,7 +405,8 @@ func (c *collationBinder) pairwiseKeys(op string, left, right []expr.Expr, ofLef
 	return nil
 }
 
-func derivationAt(list []*derivation, i int) *derivation {
+// DerivationAt returns element i of list, or nil if the list is shorter.
+func DerivationAt(list []*derivation, i int) *derivation {
 	if i < len(list) {
 		return list[i]
 	}
@@ -496,7 +415,7 @@ func derivationAt(list []*derivation, i int) *derivation {
 
 // minMax binds GREATEST and LEAST.
 func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) {
-	x, err := expr.NewMinMax(b.ctx, !e.Least, slices.Clone(args)...)
+	x, err := expr.NewMinMax(b.Ctx, !e.Least, slices.Clone(args)...)
 	if err != nil {
 		return nil, err
 	}
@@ -506,7 +425,7 @@ func (b *ExprBinder) minMax(e *ast.MinMax, args []expr.Expr) (expr.Expr, error) 
 	if holdsRows(x.Type()) {
 		return nil, pgerror.NotSupported("GREATEST or LEAST of rows under a collation other than \"C\"")
 	}
-	key, err := expr.NewMinMax(b.ctx, !e.Least, args...)
+	key, err := expr.NewMinMax(b.Ctx, !e.Least, args...)
 	if err != nil {
 		return nil, err
 	}
@@ -527,7 +446,7 @@ func (c *collationBinder) collateAggregate(e *ast.Call, args []expr.Expr) (func(
 	}
 	t := args[0].Type()
 	if replaced, err := c.sortKeys(c.inputs, args); err != nil || !replaced {
-		return sameExpr, At(err, e)
+		return sameExpr, resolve.At(err, e)
 	}
 	return keyToValue(t), nil
 }
@@ -586,13 +505,13 @@ func (c *collationBinder) arrayKeys(operands []expr.Expr) error {
 // QueryColumn is an output column of the query that defines a view or a table.
 type QueryColumn struct {
 	session.Column
-	collation *derivation
+	Collation *derivation
 	Domain    checked.Domain
 }
 
 // SetCollation gives c the collation of the query's column.
 func (q *QueryColumn) SetCollation(c *catalog.Column) error {
-	d := q.collation
+	d := q.Collation
 	c.Collation, c.UserCollation, c.UsesCType = "", 0, false
 	switch {
 	case d == nil || !q.Type.IsCollatable() || q.Type.Is(datum.Name) && d.unicode:

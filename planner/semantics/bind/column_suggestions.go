@@ -23,20 +23,20 @@ func suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 	var nearest []string
 	bestDistance, compared := maxEditDistance+1, 0
 	for ; s != nil; s = s.outer() {
-		for _, r := range s.relations {
+		for _, r := range s.Relations {
 			wrong := 0
 			if qualifier != "" {
-				wrong, _ = spelling.Distance(qualifier, r.name)
+				wrong, _ = spelling.Distance(qualifier, r.Name)
 			}
-			for i := range r.columns {
-				c := &r.columns[i]
+			for i := range r.Columns {
+				c := &r.Columns[i]
 				if compared++; compared > maxSuggestionCandidates {
 					return
 				}
 				if c.hidden || wrong > bestDistance {
 					continue
 				}
-				distance, _ := spelling.Distance(name, c.name)
+				distance, _ := spelling.Distance(name, c.Name)
 				if distance > len(name)/2 {
 					continue
 				}
@@ -44,7 +44,7 @@ func suggestColumns(e *pgerror.Error, s *Scope, ref *ast.ColumnRef) {
 					bestDistance, nearest = distance, nil
 				}
 				if distance == bestDistance && distance <= maxEditDistance {
-					nearest = append(nearest, `"`+r.name+"."+c.name+`"`)
+					nearest = append(nearest, `"`+r.Name+"."+c.Name+`"`)
 				}
 			}
 		}

@@ -1,17 +1,19 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // FieldsOf returns the fields of a composite type, of a table's row type, or of a record that the statement has built.
 // It returns nil if t is another type or its fields are unknown. The plan then depends on the type.
-func (b *ExprBinder) FieldsOf(t datum.Type) *datum.RowType { return b.rowTypes.fields(t) }
+func (b *ExprBinder) FieldsOf(t datum.Type) *datum.RowType { return b.RowTypes.Fields(t) }
 
 // NewComposite builds a value of the composite type to. It converts the values to the types of the fields and applies
 // their domains.
@@ -19,11 +21,11 @@ func (b *ExprBinder) NewComposite(values []expr.Expr, to datum.Type, ctx expr.Co
 	return b.buildComposite(values, to, ctx, func(_ int, _, checked expr.Expr) (expr.Expr, error) { return checked, nil })
 }
 
-// changeComposite is like NewComposite for a changed copy of the row base. The fields that keep their values do not run the
+// ChangeComposite is like NewComposite for a changed copy of the row base. The fields that keep their values do not run the
 // functions of their domains again, unless base is NULL. The callback selects one of two expressions, depending on
 // whether a field keeps its value.
-func (b *ExprBinder) changeComposite(base expr.Expr, values []expr.Expr, ifKept fieldChoice) (expr.Expr, error) {
-	fields, _ := b.config.Catalog.Fields(base.Type())
+func (b *ExprBinder) ChangeComposite(base expr.Expr, values []expr.Expr, ifKept fieldChoice) (expr.Expr, error) {
+	fields, _ := b.Config.Catalog.Fields(base.Type())
 	return b.buildComposite(values, base.Type(), expr.Assignment, func(i int, unchecked, checked expr.Expr) (expr.Expr, error) {
 		if !fields[i].Domain.CheckedOnce() {
 			return checked, nil
@@ -35,7 +37,7 @@ func (b *ExprBinder) changeComposite(base expr.Expr, values []expr.Expr, ifKept 
 		if _, built := base.(*expr.RowExpr); built {
 			return ifKept(i, old, checked)
 		}
-		if err := firstError(b.budget.countCopies(base, 2), b.budget.countCopies(checked, 2)); err != nil {
+		if err := cmp.Or(b.Budget.CountCopies(base, 2), b.Budget.CountCopies(checked, 2)); err != nil {
 			return nil, err
 		}
 		if old, err = ifNullValue(base, checked, old); err != nil {
@@ -49,7 +51,7 @@ func (b *ExprBinder) changeComposite(base expr.Expr, values []expr.Expr, ifKept 
 type fieldChoice func(field int, unchecked, checked expr.Expr) (expr.Expr, error)
 
 func (b *ExprBinder) buildComposite(values []expr.Expr, to datum.Type, ctx expr.CoercionContext, choose fieldChoice) (expr.Expr, error) {
-	row := b.rowTypes.fields(to)
+	row := b.RowTypes.Fields(to)
 	if row == nil {
 		return nil, pgerror.New(pgerror.UndefinedObject, "type with OID %d does not exist", to.OID)
 	}
@@ -57,11 +59,11 @@ func (b *ExprBinder) buildComposite(values []expr.Expr, to datum.Type, ctx expr.
 	if err != nil {
 		return nil, err
 	}
-	fields, _ := b.config.Catalog.Fields(to)
+	fields, _ := b.Config.Catalog.Fields(to)
 	for i := range fields {
 		cast, _ := values[i].(*expr.Domain) // a restored dump has the cast already
 		if d := fields[i].Domain; d != nil && (cast == nil || cast.OID != d.Type().OID) {
-			checked, err := b.applyDomainChecks(values[i], b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array))
+			checked, err := b.applyDomainChecks(values[i], b.Names.UseDomain(b.Config.Catalog.Definitions.Get(d.OID), d.Array))
 			if err != nil {
 				return nil, err
 			}
@@ -73,26 +75,26 @@ func (b *ExprBinder) buildComposite(values []expr.Expr, to datum.Type, ctx expr.
 	return expr.NewRow(row.Names, values, to)
 }
 
-// exprAs is like Expr for an expression that will be converted to type t. If it is a row constructor and t is composite,
+// ExprAs is like Expr for an expression that will be converted to type t. If it is a row constructor and t is composite,
 // its parameters take the types of the fields.
-func (b *ExprBinder) exprAs(e ast.Expr, t datum.Type, ctx expr.CoercionContext, p *ClauseContext) (expr.Expr, error) {
+func (b *ExprBinder) ExprAs(e ast.Expr, t datum.Type, ctx expr.CoercionContext, p *ClauseContext) (expr.Expr, error) {
 	row, ok := e.(*ast.Row)
 	if !ok || !t.IsComposite() {
 		return b.Expr(e, p)
 	}
-	fields, _, err := b.fieldList(row.Args, p)
+	fields, _, err := b.FieldList(row.Args, p)
 	if err != nil {
 		return nil, err
 	}
 	x, err := b.NewComposite(fields, t, ctx)
-	return x, At(err, e)
+	return x, resolve.At(err, e)
 }
 
 // convertRow converts a row constructor to a composite type. untyped holds its fields as they were written, and typed
 // holds them after the untyped ones became text. A literal is parsed again as the field's type. A parameter has
 // already been inferred as text, so its value is parsed at execution time.
 func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
-	values, row := slices.Clone(untyped), b.rowTypes.fields(to)
+	values, row := slices.Clone(untyped), b.RowTypes.Fields(to)
 	for i := 0; row != nil && i < min(len(values), len(row.Types)); i++ {
 		if _, literal := values[i].(*expr.Const); literal || values[i] == typed[i] {
 			continue
@@ -107,11 +109,11 @@ func (b *ExprBinder) convertRow(untyped, typed []expr.Expr, to datum.Type, ctx e
 
 // relationRow builds the whole row of r from its columns. The row has the relation's named type, if any, unless
 // column aliases or the names in a stored query make its fields differ.
-func (b *ExprBinder) relationRow(r *scopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
+func (b *ExprBinder) relationRow(r *ScopeRelation, names []string, fields []expr.Expr, at ast.Node) (expr.Expr, error) {
 	t := r.namedType()
-	if row := b.config.Catalog.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, typesOf(fields), datum.Type.Is) {
+	if row := b.Config.Catalog.Composite(t); row != nil && slices.Equal(row.Names, names) && slices.EqualFunc(row.Types, resolve.TypesOf(fields), datum.Type.Is) {
 		x, err := expr.NewRow(names, fields, t)
-		return x, At(err, at)
+		return x, resolve.At(err, at)
 	}
 	return b.newRow(names, fields, at)
 }

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -28,7 +30,7 @@ type ClauseContext struct {
 	windows      *windowCollector
 	inWindowCall bool // true within a window function's arguments
 	// series collects set-returning function calls. If it is nil, they are rejected.
-	series *setReturningCalls
+	series *SetReturningCalls
 	// NoParams is the error to return for a parameter reference. If it is nil, parameters are allowed.
 	NoParams *pgerror.Error
 	// NoSubqueries is the error to return for a subquery. If it is nil, subqueries are allowed.
@@ -39,15 +41,15 @@ type ClauseContext struct {
 	// Sequences, if not nil, collects the string literals that name sequences in calls of nextval and related
 	// functions.
 	Sequences *[]*ast.Literal
-	// selectsRows means that the clause may supply the keys of a scan. Its subqueries count as having no effect until
+	// SelectsRows means that the clause may supply the keys of a scan. Its subqueries count as having no effect until
 	// transform.AllowEffectsInKeys has seen the table that they apply to.
-	selectsRows bool
-	// prefersArrays binds IN, ANY and ALL with an uncorrelated subquery as a comparison with an array, which partitions can
+	SelectsRows bool
+	// PrefersArrays binds IN, ANY and ALL with an uncorrelated subquery as a comparison with an array, which partitions can
 	// evaluate.
-	prefersArrays bool
-	// hintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
+	PrefersArrays bool
+	// HintTable is a table whose columns are out of scope here but are likely to be referenced by mistake. It is
 	// used only for an error hint.
-	hintTable *catalog.Table
+	HintTable *catalog.Table
 	// arguments holds the values of $1, $2 and so on in the body of a function that is being inlined.
 	arguments []expr.Expr
 }
@@ -55,30 +57,30 @@ type ClauseContext struct {
 // ExprBinder binds scalar expressions. It owns the statement's parameter types and row types, and parses its
 // literals.
 type ExprBinder struct {
-	ctx        context.Context
-	config     *Config
-	budget     *Budget
-	names      *Resolver
-	columns    *columnBinder
-	subqueries *subqueryBinder
-	ctes       *cteBinder
+	Ctx        context.Context
+	Config     *Config
+	Budget     *resolve.Budget
+	Names      *Resolver
+	Columns    *ColumnBinder
+	Subqueries *SubqueryBinder
+	ctes       *CTEBinder
 	optimizer  *core.Planner
-	inliner    *inliner // nil if calls must be preserved, because the expression may be stored
+	Inliner    *Inliner // nil if calls must be preserved, because the expression may be stored
 
-	callsVolatile bool            // see plan.Plan.CallsVolatile
-	routines      plan.RoutineUse // see plan.Plan.Routines
+	CallsVolatile bool            // see plan.Plan.CallsVolatile
+	Routines      plan.RoutineUse // see plan.Plan.Routines
 	variables     []plan.Variable // see plan.Plan.Variables
 	targetUses    int             // the number of references to the variable RoutineScope.SuffixOf
 
-	changesSequences bool // see noteStateChanges
-	settingCalls     settingCalls
+	ChangesSequences bool // see NoteStateChanges
+	SettingCalls     settingCalls
 
 	format     datum.Format // the session's settings for parsing literals
-	rowTypes   rowTypeRegistry
+	RowTypes   rowTypeRegistry
 	collations collationBinder
 	// The literals and params fields are replaced while a view query or row security condition is being bound; see
-	// viewBinder.enterStoredText.
-	literals *expr.LiteralParser
+	// ViewBinder.EnterStoredText.
+	Literals *expr.LiteralParser
 	params   *expr.ParamTypes
 
 	versionChecked map[expr.Expr]bool // the subexpressions that checkVersion has visited
@@ -87,23 +89,23 @@ type ExprBinder struct {
 // NoteRoutine records that the statement may call a user-defined routine. See
 // plan.Plan.Routines.
 func (b *ExprBinder) NoteRoutine(v expr.Volatility) {
-	b.routines.Add(v)
+	b.Routines.Add(v)
 	b.optimizer.ChangesSettings = b.optimizer.ChangesSettings || v == expr.Volatile
 }
 
 // Expr binds an expression. The result has type unknown if it is a literal or parameter whose type the context has
 // not yet determined.
 func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
-	if err := b.budget.enterExpr(); err != nil {
+	if err := b.Budget.EnterExpr(); err != nil {
 		return nil, err
 	}
-	defer b.budget.leaveExpr()
+	defer b.Budget.LeaveExpr()
 	var x expr.Expr
 	var err error
 	outer := b.collations.inputs
 	b.collations.inputs = nil
-	outerXmin := b.columns.system.enter()
-	if m := b.names.bindings(); m != nil {
+	outerXmin := b.Columns.system.enter()
+	if m := b.Names.Bindings(); m != nil {
 		x, err = m.expr(e, p)
 	} else {
 		x, err = b.expr(e, p)
@@ -113,13 +115,13 @@ func (b *ExprBinder) Expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		return x, err
 	}
 	if x, err = b.collations.finish(e, x, outer); err != nil {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
-	if err := b.columns.system.leave(e, x, outerXmin); err != nil {
-		return nil, At(err, e)
+	if err := b.Columns.system.leave(e, x, outerXmin); err != nil {
+		return nil, resolve.At(err, e)
 	}
-	if err := b.names.checkExtensionType(x.Type()); err != nil {
-		return nil, At(err, e)
+	if err := b.Names.CheckExtensionType(x.Type()); err != nil {
+		return nil, resolve.At(err, e)
 	}
 	b.finishDomain(e, x)
 	return x, b.checkVersion(x, e)
@@ -129,7 +131,7 @@ func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	switch e := e.(type) {
 	case *ast.Literal:
 		x, err := b.literal(e)
-		return x, At(err, e)
+		return x, resolve.At(err, e)
 	case *ast.Param:
 		return b.param(e, p)
 	case *ast.ColumnRef:
@@ -158,14 +160,14 @@ func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 		return b.like(e, p)
 	case *ast.In:
 		x, err := b.in(e, p)
-		return b.subqueries.dedupe(e, p, x, err)
+		return b.Subqueries.dedupe(e, p, x, err)
 	case *ast.AnyAll:
 		x, err := b.anyAll(e, p)
-		return b.subqueries.dedupe(e, p, x, err)
+		return b.Subqueries.dedupe(e, p, x, err)
 	case *ast.Case:
 		return b.caseExpr(e, p.withoutSetReturning("CASE"))
 	case *ast.Coalesce:
-		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.ctx, x...) })
+		return b.bindWithArgs(e, p.withoutSetReturning("COALESCE"), e.Args, func(x []expr.Expr) (expr.Expr, error) { return expr.NewCoalesce(b.Ctx, x...) })
 	case *ast.NullIf:
 		build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewNullIf(x[0], x[1]) }
 		return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, b.implyingEquality("NULLIF", build))
@@ -182,18 +184,18 @@ func (b *ExprBinder) expr(e ast.Expr, p *ClauseContext) (expr.Expr, error) {
 	case *ast.Row:
 		return b.row(e, p)
 	case *ast.Array:
-		return b.bindWithArgs(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.ctx, x...) })
+		return b.bindWithArgs(e, p, e.Elems, func(x []expr.Expr) (expr.Expr, error) { return expr.NewArray(b.Ctx, x...) })
 	case *ast.Subscript:
 		return b.subscript(e, p)
 	case *ast.Subquery:
-		x, err := b.subqueries.scalarQuery(e, p)
-		return b.subqueries.dedupe(e, p, x, err)
+		x, err := b.Subqueries.scalarQuery(e, p)
+		return b.Subqueries.dedupe(e, p, x, err)
 	case *ast.Exists:
-		x, err := b.subqueries.exists(e, p)
-		return b.subqueries.dedupe(e, p, x, err)
+		x, err := b.Subqueries.exists(e, p)
+		return b.Subqueries.dedupe(e, p, x, err)
 	case *ast.ArraySubquery:
-		x, err := b.subqueries.arrayQuery(e, p)
-		return b.subqueries.dedupe(e, p, x, err)
+		x, err := b.Subqueries.arrayQuery(e, p)
+		return b.Subqueries.dedupe(e, p, x, err)
 	case *ast.Grouping:
 		return b.grouping(e, p)
 	}
@@ -232,7 +234,7 @@ func (b *ExprBinder) bindWithArgs(n ast.Expr, p *ClauseContext, args []ast.Expr,
 	}
 	x, err := make(bound)
 	if err != nil {
-		return nil, withErrorPosition(withMismatchPosition(err, typesOf(bound), args), n, args)
+		return nil, resolve.WithErrorPosition(resolve.WithMismatchPosition(err, resolve.TypesOf(bound), args), n, args)
 	}
 	return x, nil
 }
@@ -244,10 +246,10 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 	case ast.Bool:
 		return expr.NewBool(l.Text == "true"), nil
 	case ast.String:
-		if m := b.names.bindings(); m != nil {
+		if m := b.Names.Bindings(); m != nil {
 			return m.stringLiteral(l), nil
 		}
-		return b.literals.String(l.Text), nil
+		return b.Literals.String(l.Text), nil
 	case ast.Integer:
 		if n, err := strconv.ParseInt(l.Text, 10, 64); err == nil {
 			if int64(int32(n)) == n {
@@ -271,28 +273,28 @@ func (b *ExprBinder) literal(l *ast.Literal) (expr.Expr, error) {
 
 func (b *ExprBinder) param(e *ast.Param, p *ClauseContext) (expr.Expr, error) {
 	if 1 <= e.Number && e.Number <= len(p.arguments) {
-		c := &p.Scope.relations[0].columns[e.Number-1]
-		b.collations.inputs = c.collation
-		b.columns.noteDomain(p.arguments[e.Number-1], c.known)
+		c := &p.Scope.Relations[0].Columns[e.Number-1]
+		b.collations.inputs = c.Collation
+		b.Columns.NoteDomain(p.arguments[e.Number-1], c.Known)
 		return p.arguments[e.Number-1], nil
 	}
 	if p.NoParams != nil {
 		err := *p.NoParams
 		return nil, err.At(e.Position())
 	}
-	if b.config.Routine != nil {
+	if b.Config.Routine != nil {
 		return b.numberedVariable(e, p.Scope)
 	}
-	if e.Number < 1 || b.config.NoParams {
+	if e.Number < 1 || b.Config.NoParams {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
 	x, err := b.params.Param(e.Number - 1)
 	if err != nil {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
-	if e.Number <= len(b.config.Params) {
-		if d, array := b.config.domainOf(b.config.Params[e.Number-1]); d != nil {
-			return b.applyDomainChecks(x, b.names.useDomain(d, array))
+	if e.Number <= len(b.Config.Params) {
+		if d, array := b.Config.domainOf(b.Config.Params[e.Number-1]); d != nil {
+			return b.applyDomainChecks(x, b.Names.UseDomain(d, array))
 		}
 	}
 	return x, nil
@@ -313,10 +315,10 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 		if x, err := b.wholeRow(e, s); x != nil || err != nil {
 			return x, err
 		}
-		_, _, err := b.columns.findRelation(s, e.Parts, e)
+		_, _, err := b.Columns.findRelation(s, e.Parts, e)
 		return nil, err
 	}
-	c, in, err := b.columns.findColumn(s, e)
+	c, in, err := b.Columns.findColumn(s, e)
 	if isUndefinedColumn(err) && len(e.Parts) == 1 && p.NoColumns == nil {
 		if x, failed := b.wholeRow(e, s); x != nil || failed != nil {
 			return x, failed
@@ -334,15 +336,15 @@ func (b *ExprBinder) columnRef(e *ast.ColumnRef, p *ClauseContext) (expr.Expr, e
 		if pe != nil && pe.Code == pgerror.UndefinedColumn {
 			suggestColumns(pe, s, e)
 		}
-		if p.hintTable != nil && len(e.Parts) == 1 && pe != nil {
-			if _, exists := ColumnByName(p.hintTable, ast.Ident{Name: e.Parts[0]}); exists == nil {
-				pe.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", e.Parts[0], p.hintTable.Name)
+		if p.HintTable != nil && len(e.Parts) == 1 && pe != nil {
+			if _, exists := ColumnByName(p.HintTable, ast.Ident{Name: e.Parts[0]}); exists == nil {
+				pe.WithHint("There is a column named %q in table %q, but it cannot be referenced from this part of the query.", e.Parts[0], p.HintTable.Name)
 			}
 		}
 		return nil, err
 	}
-	b.collations.inputs = c.collation
-	return b.columns.correlate(b.columns.reference(c, e), in, s)
+	b.collations.inputs = c.Collation
+	return b.Columns.correlate(b.Columns.reference(c, e), in, s)
 }
 
 // Condition binds a boolean expression. The string argument names the construct in error messages, for example
@@ -354,10 +356,37 @@ func (b *ExprBinder) Condition(e ast.Expr, what string, p *ClauseContext) (expr.
 	}
 	boolean, err := expr.CoerceBool(x, what)
 	if pe := pgerror.As(err); pe != nil {
-		pe.At(startPosition(e))
+		pe.At(resolve.StartPosition(e))
 	}
-	if err == nil && p.selectsRows {
-		return expr.IgnoreSubqueryEffects(b.ctx, boolean)
+	if err == nil && p.SelectsRows {
+		return expr.IgnoreSubqueryEffects(b.Ctx, boolean)
 	}
 	return boolean, err
+}
+
+// checkVersion rejects an expression that has a built-in function or type that is newer than the cluster's version. It
+// does no work unless an upgrade is waiting to be finalized.
+func (b *ExprBinder) checkVersion(x expr.Expr, at ast.Expr) (err error) {
+	if b.Config.Catalog.Cluster.Has(expr.NewestBuiltins()) {
+		return nil
+	}
+	if b.versionChecked == nil {
+		b.versionChecked = make(map[expr.Expr]bool)
+	}
+	expr.Walk(x, func(x expr.Expr) bool {
+		if err != nil || b.versionChecked[x] {
+			return false
+		}
+		if expr.Size(x) > 1 { // a leaf is cheaper to check again than to remember
+			b.versionChecked[x] = true
+		}
+		err = cmp.Or(b.Budget.Interrupted(), b.Names.CheckTypeVersion(x.Type()))
+		for _, fn := range expr.OverloadsOf(x) {
+			if err == nil && fn != nil {
+				err = b.Names.CheckFunctionVersion(fn.ID, fn.Name)
+			}
+		}
+		return err == nil
+	})
+	return resolve.At(err, at)
 }

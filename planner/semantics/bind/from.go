@@ -12,46 +12,47 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// fromClause is a bound FROM clause: the query's row source and the names that it brings into scope.
-type fromClause struct {
-	scope           *Scope
-	rows            logical.Relation
+// FromClause is a bound FROM clause: the query's row source and the names that it brings into scope.
+type FromClause struct {
+	Scope           *Scope
+	Rows            logical.Relation
 	tables          []*logical.Table // sorted by column number
 	noFrom          bool             // the query has no FROM clause
 	hasRecursiveRef bool             // contains a recursive query's reference to itself
-	barred          []*scopeRelation // relations that LATERAL items currently must not reference
+	barred          []*ScopeRelation // relations that LATERAL items currently must not reference
 }
 
-// from binds a FROM list.
-func (b *queryBinder) from(list []ast.TableExpr, l *queryLevel) (*fromClause, error) {
-	f := &fromClause{scope: &Scope{level: l}}
+// From binds a FROM list.
+func (b *QueryBinder) From(list []ast.TableExpr, l *QueryLevel) (*FromClause, error) {
+	f := &FromClause{Scope: &Scope{level: l}}
 	if len(list) == 0 {
-		f.noFrom, f.rows = true, &logical.ComputedRows{Stage: &plan.Values{Rows: [][]expr.Expr{nil}}}
+		f.noFrom, f.Rows = true, &logical.ComputedRows{Stage: &plan.Values{Rows: [][]expr.Expr{nil}}}
 		return f, nil
 	}
 	for _, e := range list {
-		before := len(f.scope.relations)
+		before := len(f.Scope.Relations)
 		r, err := b.fromItem(f, e)
 		if err != nil {
 			return nil, err
 		}
-		if err := b.checkDuplicateAliases(f.scope.relations[:before], f.scope.relations[before:]); err != nil {
+		if err := b.CheckDuplicateAliases(f.Scope.Relations[:before], f.Scope.Relations[before:]); err != nil {
 			return nil, err
 		}
-		if f.rows != nil {
-			r = &logical.Join{Kind: plan.InnerJoin, Left: f.rows, Right: r}
+		if f.Rows != nil {
+			r = &logical.Join{Kind: plan.InnerJoin, Left: f.Rows, Right: r}
 		}
-		f.rows = r
+		f.Rows = r
 	}
 	return f, nil
 }
 
 // fromItem binds a FROM item and adds its relations to the scope.
-func (b *queryBinder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Relation, err error) {
-	if err := b.budget.countNode(); err != nil {
+func (b *QueryBinder) fromItem(f *FromClause, e ast.TableExpr) (rows logical.Relation, err error) {
+	if err := b.budget.CountNode(); err != nil {
 		return nil, err
 	}
 	switch e := e.(type) {
@@ -60,7 +61,7 @@ func (b *queryBinder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Rel
 	case *ast.TableFunc:
 		rows, err = b.fromFunction(f, e)
 	case *ast.Join:
-		if m := b.ctes.mergeJoin; m != nil && m.join == e {
+		if m := b.ctes.MergeJoin; m != nil && m.Join == e {
 			return m.bind(b, f)
 		}
 		if rows, err = b.join(f, e); e.Alias == "" { // an unaliased join adds no relation of its own
@@ -74,21 +75,21 @@ func (b *queryBinder) fromItem(f *fromClause, e ast.TableExpr) (rows logical.Rel
 	if err != nil {
 		return nil, err
 	}
-	added := f.scope.relations[len(f.scope.relations)-1]
-	b.names.bindings().noteItem(e, added)
-	b.ctes.mergeTarget.noteSource(e, added)
-	return rows, b.budget.reserveMemory(len(added.columns) * columnBytes)
+	added := f.Scope.Relations[len(f.Scope.Relations)-1]
+	b.names.Bindings().NoteItem(e, added)
+	b.ctes.MergeTarget.noteSource(e, added)
+	return rows, b.budget.ReserveMemory(len(added.Columns) * resolve.ColumnBytes)
 }
 
-// checkDuplicateAliases fails if a relation in added has the same name as a relation in before.
-func (b *queryBinder) checkDuplicateAliases(before, added []*scopeRelation) error {
+// CheckDuplicateAliases fails if a relation in added has the same name as a relation in before.
+func (b *QueryBinder) CheckDuplicateAliases(before, added []*ScopeRelation) error {
 	for _, r := range added {
 		if err := b.budget.Interrupted(); err != nil {
 			return err
 		}
 		for _, other := range before {
-			if r.name == other.name && r.name != "" && (r.schema == "" || other.schema == "" || r.schema == other.schema) {
-				return pgerror.New(pgerror.DuplicateAlias, "table name %q specified more than once", r.name)
+			if r.Name == other.Name && r.Name != "" && (r.Schema == "" || other.Schema == "" || r.Schema == other.Schema) {
+				return pgerror.New(pgerror.DuplicateAlias, "table name %q specified more than once", r.Name)
 			}
 		}
 	}
@@ -96,51 +97,51 @@ func (b *queryBinder) checkDuplicateAliases(before, added []*scopeRelation) erro
 }
 
 // add adds a relation to the scope.
-func (f *fromClause) add(r *scopeRelation, rows logical.Relation) logical.Relation {
-	r.rows = rows
-	f.scope.relations = append(f.scope.relations, r)
-	switch n := len(f.scope.relations); {
+func (f *FromClause) add(r *ScopeRelation, rows logical.Relation) logical.Relation {
+	r.Rows = rows
+	f.Scope.Relations = append(f.Scope.Relations, r)
+	switch n := len(f.Scope.Relations); {
 	case n == 2:
-		f.scope.relations[0].qualifyColumnLabels()
+		f.Scope.Relations[0].qualifyColumnLabels()
 		r.qualifyColumnLabels()
-	case n > 2 || f.scope.level != nil:
+	case n > 2 || f.Scope.level != nil:
 		r.qualifyColumnLabels()
 	}
 	return rows
 }
 
 // qualifyColumnLabels makes human-readable output, such as EXPLAIN, prefix r's columns with the relation name.
-func (r *scopeRelation) qualifyColumnLabels() {
-	for i := range r.columns {
-		r.columns[i].qualifier = r.name
+func (r *ScopeRelation) qualifyColumnLabels() {
+	for i := range r.Columns {
+		r.Columns[i].qualifier = r.Name
 	}
 }
 
 // lateralLevel returns the query level for a LATERAL item, which can reference the preceding FROM items.
-func (f *fromClause) lateralLevel() *queryLevel {
-	before := &Scope{level: f.scope.level}
-	l := &queryLevel{outer: &ClauseContext{Name: "FROM", Scope: before}, refs: &outerRefs{lateral: true}}
-	for _, r := range f.scope.relations {
+func (f *FromClause) lateralLevel() *QueryLevel {
+	before := &Scope{level: f.Scope.level}
+	l := &QueryLevel{outer: &ClauseContext{Name: "FROM", Scope: before}, refs: &outerRefs{lateral: true}}
+	for _, r := range f.Scope.Relations {
 		if slices.Contains(f.barred, r) {
 			l.barred = append(l.barred, r)
 		} else {
-			before.relations = append(before.relations, r)
+			before.Relations = append(before.Relations, r)
 		}
 	}
 	return l
 }
 
 // nonLateralLevel returns the query level for an item that cannot reference the preceding FROM items.
-func (f *fromClause) nonLateralLevel() *queryLevel {
-	l := &queryLevel{siblings: f.scope.relations}
-	if around := f.scope.level; around != nil {
+func (f *FromClause) nonLateralLevel() *QueryLevel {
+	l := &QueryLevel{Siblings: f.Scope.Relations}
+	if around := f.Scope.level; around != nil {
 		l.outer, l.refs = around.outer, around.refs
-		l.siblings = append(l.siblings[:len(l.siblings):len(l.siblings)], around.siblings...)
+		l.Siblings = append(l.Siblings[:len(l.Siblings):len(l.Siblings)], around.Siblings...)
 	}
 	return l
 }
 
-func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, error) {
+func (b *QueryBinder) fromTable(f *FromClause, e *ast.Table) (logical.Relation, error) {
 	if r, err := b.ctes.fromWith(f, e); r != nil || err != nil {
 		return r, err
 	}
@@ -151,7 +152,7 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if err != nil {
 		return nil, err
 	}
-	b.names.bindings().noteRelation(e, t)
+	b.names.Bindings().NoteRelation(e, t)
 	if t.Virtual != nil {
 		return b.fromVirtual(f, t.Virtual, e)
 	}
@@ -163,39 +164,39 @@ func (b *queryBinder) fromTable(f *fromClause, e *ast.Table) (logical.Relation, 
 	if v := t.Table.View; v != nil && !v.Populated && b.unpopulated == nil {
 		b.unpopulated = t.Table
 	}
-	var r *scopeRelation
+	var r *ScopeRelation
 	var rows logical.Relation
 	table := &logical.Table{Table: t.Table, Alias: e.Alias}
-	if b.reachesSubtables(t.Table, e) {
-		x, err := b.newExpansion(t.Table, e)
+	if b.ReachesSubtables(t.Table, e) {
+		x, err := b.NewExpansion(t.Table, e)
 		if err != nil {
 			return nil, err
 		}
-		r, rows, table = x.relation, x.rows, x.named
+		r, rows, table = x.Relation, x.Rows, x.Named
 	} else {
 		rows, table.Base = table, b.optimizer.NewColumnIDs(len(t.Table.Columns)+len(catalog.SystemColumns))
-		if r, err = b.columns.tableRelation(t.Table, e, table.Base); err != nil {
+		if r, err = b.columns.TableRelation(t.Table, e, table.Base); err != nil {
 			return nil, err
 		}
 	}
 	if err := b.secure(table, catalog.SelectRows); err != nil {
 		return nil, err
 	}
-	b.exprs.settingCalls.noteScan(t.Table)
-	b.ctes.mergeTarget.note(e, r)
+	b.exprs.SettingCalls.NoteScan(t.Table)
+	b.ctes.MergeTarget.note(e, r)
 	f.tables = append(f.tables, table)
-	if b.privileges.ownerView != 0 {
+	if b.privileges.OwnerView != 0 {
 		if b.tableOwnerViews == nil {
 			b.tableOwnerViews = map[*logical.Table]object.OID{}
 		}
-		b.tableOwnerViews[table] = b.privileges.ownerView
+		b.tableOwnerViews[table] = b.privileges.OwnerView
 	}
 	return f.add(r, rows), nil
 }
 
 // checkPopulated fails if the statement reads a materialized view that has not been populated. A query that is only
 // defined or validated may name such a view, because a dump creates all its objects before it refreshes any.
-func (b *queryBinder) checkPopulated() error {
+func (b *QueryBinder) checkPopulated() error {
 	if r := b.config.Routine; b.unpopulated == nil || r != nil && r.ValidateOnly {
 		return nil
 	}
@@ -203,7 +204,7 @@ func (b *queryBinder) checkPopulated() error {
 		WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 }
 
-func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+func (b *QueryBinder) fromVirtual(f *FromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
 	if err := b.config.Catalog.Cluster.Require(t.Feature, "view %s.%s", t.Schema, t.Name); err != nil {
 		return nil, err
 	}
@@ -215,16 +216,16 @@ func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Ta
 	}
 	if t.Kind == plan.SequenceRelation {
 		b.privileges.Require(catalog.RequiredPrivilege{OID: t.Sequence, Class: catalog.SequenceClass, Rights: privilege.Select})
-		b.names.dependOnDefinition(b.config.Catalog.Definitions.Get(t.Sequence))
+		b.names.DependOnDefinition(b.config.Catalog.Definitions.Get(t.Sequence))
 	}
-	r := &scopeRelation{name: t.Name, schema: t.Schema}
+	r := &ScopeRelation{Name: t.Name, Schema: t.Schema}
 	if e.Alias != "" {
-		r.name, r.schema, r.originalName = e.Alias, "", t.Name
+		r.Name, r.Schema, r.OriginalName = e.Alias, "", t.Name
 	}
 	first := b.optimizer.NewColumnIDs(len(t.Columns))
 	collation := systemCollation()
 	for i, c := range t.Columns {
-		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, hidden: c.Hidden, collation: collation})
+		r.Columns = append(r.Columns, ScopeColumn{Name: c.Name, Typ: c.Type, Index: first + i, hidden: c.Hidden, Collation: collation})
 	}
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
@@ -233,38 +234,38 @@ func (b *queryBinder) fromVirtual(f *fromClause, t *plan.VirtualTable, e *ast.Ta
 }
 
 // fromTransitionTable is fromVirtual for a transition table, whose columns have the domains of the trigger's table.
-func (b *queryBinder) fromTransitionTable(f *fromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
+func (b *QueryBinder) fromTransitionTable(f *FromClause, t *plan.VirtualTable, e *ast.Table) (logical.Relation, error) {
 	rows, err := b.fromVirtual(f, t, e)
 	if err != nil {
 		return nil, err
 	}
-	r := f.scope.relations[len(f.scope.relations)-1]
+	r := f.Scope.Relations[len(f.Scope.Relations)-1]
 	for i, d := range checked.OfTable(b.config.Routine.Trigger.Table) {
-		r.columns[i].known = b.names.followed(d)
+		r.Columns[i].Known = b.names.followed(d)
 	}
 	return rows, nil
 }
 
 // fromQuery binds a subquery in FROM.
-func (b *queryBinder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Relation, error) {
+func (b *QueryBinder) fromQuery(f *FromClause, e *ast.DerivedTable) (logical.Relation, error) {
 	if e.Alias == "" {
 		if err := b.config.Catalog.Cluster.Require(format.UnnamedSubqueries, "a subquery in FROM without an alias"); err != nil {
-			return nil, At(err, e)
+			return nil, resolve.At(err, e)
 		}
 	}
 	l := f.nonLateralLevel()
 	if e.Lateral {
 		l = f.lateralLevel()
 	}
-	q, err := b.query(e.Query, nil, l)
+	q, err := b.Query(e.Query, nil, l)
 	if err != nil {
 		return nil, err
 	}
 	r, first := b.queryRelation(e.Alias, &q)
 	if err := r.rename(e.Columns, "table"); err != nil {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
-	from := &logical.Subquery{Base: first, Query: q.logical}
+	from := &logical.Subquery{Base: first, Query: q.Logical}
 	if e.Lateral {
 		from.Outer = l.refs.Outer
 	}
@@ -272,12 +273,12 @@ func (b *queryBinder) fromQuery(f *fromClause, e *ast.DerivedTable) (logical.Rel
 }
 
 // queryRelation returns a relation for a query's result, and the ID of its first column.
-func (b *queryBinder) queryRelation(name string, q *boundQuery) (*scopeRelation, logical.ColumnID) {
-	r := &scopeRelation{name: name}
-	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
-	for i, c := range q.columns {
-		r.columns = append(r.columns, scopeColumn{name: c.Name, typ: c.Type, index: first + i, derived: true, known: q.domains.At(i),
-			table: object.OID(c.Table), attr: c.Position, collation: derivationAt(q.collations, i).asColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
+func (b *QueryBinder) queryRelation(name string, q *BoundQuery) (*ScopeRelation, logical.ColumnID) {
+	r := &ScopeRelation{Name: name}
+	first := b.optimizer.NewColumnIDs(len(q.Columns) + 1) // the extra column is for isNullExtended
+	for i, c := range q.Columns {
+		r.Columns = append(r.Columns, ScopeColumn{Name: c.Name, Typ: c.Type, Index: first + i, derived: true, Known: q.Domains.At(i),
+			table: object.OID(c.Table), Attr: c.Position, Collation: DerivationAt(q.Collations, i).AsColumn(), fromXmin: slices.Contains(q.fromXmin, i)})
 	}
 	return r, first
 }
@@ -300,26 +301,26 @@ func undefinedFunctionError(name string, at ast.Node, args []expr.Expr) *pgerror
 }
 
 // fromView binds a view in FROM.
-func (b *queryBinder) fromView(f *fromClause, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
+func (b *QueryBinder) fromView(f *FromClause, t *catalog.Table, e *ast.Table) (logical.Relation, error) {
 	b.privileges.RequireTable(t.OID, privilege.Select)
-	q, err := b.views.query(t)
+	q, err := b.views.Query(t)
 	if err != nil {
 		return nil, err
 	}
-	first := b.optimizer.NewColumnIDs(len(q.columns) + 1) // the extra column is for isNullExtended
-	r, err := b.columns.tableRelation(t, e, first)
+	first := b.optimizer.NewColumnIDs(len(q.Columns) + 1) // the extra column is for isNullExtended
+	r, err := b.columns.TableRelation(t, e, first)
 	if err != nil {
 		return nil, err
 	}
-	for i := range r.columns {
-		r.columns[i].collation = derivationAt(q.collations, r.columns[i].index-first).asColumn()
-		r.columns[i].known = q.domains.At(r.columns[i].index - first)
-		r.columns[i].fromXmin = slices.Contains(q.fromXmin, r.columns[i].index-first)
+	for i := range r.Columns {
+		r.Columns[i].Collation = DerivationAt(q.Collations, r.Columns[i].Index-first).AsColumn()
+		r.Columns[i].Known = q.Domains.At(r.Columns[i].Index - first)
+		r.Columns[i].fromXmin = slices.Contains(q.fromXmin, r.Columns[i].Index-first)
 	}
-	rows := &logical.Subquery{Base: first, Query: q.logical}
+	rows := &logical.Subquery{Base: first, Query: q.Logical}
 	if b.viewLocks == nil {
 		b.viewLocks = map[*logical.Subquery]catalog.RequiredPrivilege{}
 	}
-	b.viewLocks[rows] = catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.privileges.ownerView}
+	b.viewLocks[rows] = catalog.RequiredPrivilege{OID: t.OID, Class: catalog.TableClass, Rights: privilege.Update, View: b.privileges.OwnerView}
 	return f.add(r, rows), nil
 }

@@ -9,29 +9,30 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // fromFunction binds a function in FROM, or the functions of ROWS FROM. They can reference preceding FROM items
 // whether or not LATERAL is specified.
-func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Relation, error) {
+func (b *QueryBinder) fromFunction(f *FromClause, e *ast.TableFunc) (logical.Relation, error) {
 	functions, err := functionsOf(e)
 	if err != nil {
 		return nil, err
 	}
 	for i := range functions {
 		if call, ok := functions[i].Call.(*ast.Call); ok {
-			if err := b.names.checkQualifier(call, call.Catalog, call.Schema, call.Name); err != nil {
+			if err := b.names.CheckQualifier(call, call.Catalog, call.Schema, call.Name); err != nil {
 				return nil, err
 			}
-			functions[i].Call = b.exprs.config.withoutVoidParams(call)
+			functions[i].Call = b.exprs.Config.withoutVoidParams(call)
 		}
 	}
 	name := ast.SelectItem{Expr: functions[0].Call}.Name()
 	if e.Alias != "" {
 		name = e.Alias
 	}
-	if t := b.names.catalogFunction(e.Call); t != nil && !e.Ordinality {
+	if t := b.names.CatalogFunction(e.Call); t != nil && !e.Ordinality {
 		return b.fromVirtual(f, t, &ast.Table{Pos: ast.Pos(e.Position()), Alias: name, Columns: e.Columns})
 	}
 	l := f.lateralLevel()
@@ -51,14 +52,14 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			return nil, err
 		}
 		rows.Series = append(rows.Series, list...)
-		ends[i], collations[i] = len(rows.Series), b.exprs.collations.inputs.asColumn()
+		ends[i], collations[i] = len(rows.Series), b.exprs.collations.inputs.AsColumn()
 	}
 	width, inlined := rows.Width(), routines[0] != nil && routines[0].inlined != nil
 	if inlined {
 		width = len(routines[0].inlined.Output)
 	}
 	width++ // for isNullExtended
-	r, first, at := &scopeRelation{name: name}, b.optimizer.NewColumnIDs(width), 0
+	r, first, at := &ScopeRelation{Name: name}, b.optimizer.NewColumnIDs(width), 0
 	for i := range functions {
 		fn, series := &functions[i], rows.Series[at:ends[i]]
 		if len(rows.Series) == 1 && series[0].Type.IsComposite() {
@@ -71,7 +72,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			}
 			columns, err := routines[i].columns(value)
 			if err != nil {
-				return nil, At(err, fn)
+				return nil, resolve.At(err, fn)
 			}
 			b.exprs.noteResultDomains(columns, fn, series[0])
 			b.collateResult(columns, series[0].Type, collations[i])
@@ -94,7 +95,7 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 		if err != nil {
 			return nil, err
 		}
-		var columns []scopeColumn
+		var columns []ScopeColumn
 		for _, field := range fields {
 			c, err := field.extract(b.exprs, expr.NewColumn(first+at, series[0].Type, "record"))
 			if err != nil {
@@ -111,26 +112,26 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 			if expanded {
 				continue
 			}
-			c := scopeColumn{name: name, typ: series[n].Type, index: first + at + n, collation: collations[i], known: b.exprs.seriesDomain(fn, series[n])}
+			c := ScopeColumn{Name: name, Typ: series[n].Type, Index: first + at + n, Collation: collations[i], Known: b.exprs.seriesDomain(fn, series[n])}
 			if fields := seriesColumnNames(fn.Call, series); fields != nil {
-				c.name = fields[n]
+				c.Name = fields[n]
 			} else if len(rows.Series) > 1 { // the alias names the relation, not a single column
-				c.name = ast.SelectItem{Expr: fn.Call}.Name()
+				c.Name = ast.SelectItem{Expr: fn.Call}.Name()
 			}
-			r.columns = append(r.columns, c)
+			r.Columns = append(r.Columns, c)
 		}
 		at = ends[i]
 	}
 	if e.Ordinality {
-		r.columns = append(r.columns, scopeColumn{name: "ordinality", typ: datum.Int8, index: first + at})
+		r.Columns = append(r.Columns, ScopeColumn{Name: "ordinality", Typ: datum.Int8, Index: first + at})
 	}
-	r.scalar = len(r.columns) == 1 && r.columns[0].x == nil && (!inlined || routines[0].fields == nil)
+	r.scalar = len(r.Columns) == 1 && r.Columns[0].X == nil && (!inlined || routines[0].fields == nil)
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
-	for _, c := range r.columns[:len(e.Columns)] { // dropping one of these would shift the aliases
+	for _, c := range r.Columns[:len(e.Columns)] { // dropping one of these would shift the aliases
 		if c.field != nil {
-			b.names.noteField(*c.field)
+			b.names.NoteField(*c.field)
 		}
 	}
 	if len(rows.Series) > 1 || e.Ordinality || len(e.Columns) > 0 { // the whole row is not the function's result
@@ -145,19 +146,19 @@ func (b *queryBinder) fromFunction(f *fromClause, e *ast.TableFunc) (logical.Rel
 }
 
 // unnestFields adds a column to r for each field of row, if s unnests one of several arrays and its elements are composite.
-func (b *queryBinder) unnestFields(r *scopeRelation, fn *ast.TableFunc, s *plan.Series, row *expr.Column) (expanded bool, _ error) {
+func (b *QueryBinder) unnestFields(r *ScopeRelation, fn *ast.TableFunc, s *plan.Series, row *expr.Column) (expanded bool, _ error) {
 	if call, ok := fn.Call.(*ast.Call); !ok || call.Name != "unnest" || s.Type.Kind() != datum.KindRecord {
 		return false, nil
 	}
 	const feature = "unnest with several arrays of which one has composite elements"
-	switch stored := b.names.stored; {
-	case stored != nil && stored.unconverted: // the text relies on a single column
-		if stored.bindings != nil {
-			stored.bindings.Unconvertible = feature
+	switch stored := b.names.Stored; {
+	case stored != nil && stored.Unconverted: // the text relies on a single column
+		if m := b.names.Bindings(); m != nil {
+			m.Unconvertible = feature
 		}
 		return false, nil
-	case stored != nil && stored.recording:
-		if err := b.exprs.config.Catalog.Cluster.Require(format.BoundDefinitions, feature); err != nil {
+	case stored != nil && stored.Recording:
+		if err := b.exprs.Config.Catalog.Cluster.Require(format.BoundDefinitions, feature); err != nil {
 			return false, err
 		}
 	}
@@ -173,13 +174,13 @@ func (b *queryBinder) unnestFields(r *scopeRelation, fn *ast.TableFunc, s *plan.
 
 // collateResult sets the collations of the columns of a function in FROM that returns the type t. The derivation of its
 // arguments applies only to a scalar result.
-func (b *queryBinder) collateResult(columns []scopeColumn, t datum.Type, arguments *derivation) {
+func (b *QueryBinder) collateResult(columns []ScopeColumn, t datum.Type, arguments *derivation) {
 	collations := []*derivation{arguments}
 	if t.Kind() == datum.KindRecord {
 		collations = b.exprs.collations.fieldCollations(nil, t)
 	}
 	for i := range columns {
-		columns[i].collation = derivationAt(collations, i)
+		columns[i].Collation = DerivationAt(collations, i)
 	}
 }
 
@@ -201,8 +202,8 @@ func returnsComposite(fn *ast.TableFunc, series []*plan.Series) bool {
 
 // compositeColumns returns one column for each field of a function's composite result. A column definition list, if
 // present, supplies the names.
-func (b *queryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]scopeColumn, error) {
-	known := b.exprs.rowTypes.fields(row.Typ)
+func (b *QueryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]ScopeColumn, error) {
+	known := b.exprs.RowTypes.Fields(row.Typ)
 	if fn.ColumnDefs != nil {
 		if row.Typ.IsComposite() {
 			return nil, errRedundantDefinitionList(fn)
@@ -226,13 +227,13 @@ func (b *queryBinder) compositeColumns(fn *ast.TableFunc, row *expr.Column) ([]s
 	if known == nil {
 		return nil, pgerror.New(pgerror.SyntaxError, "a column definition list is required for functions returning \"record\"").At(fn.Position())
 	}
-	columns := make([]scopeColumn, len(known.Names))
+	columns := make([]ScopeColumn, len(known.Names))
 	for i, name := range known.Names {
 		x, err := expr.NewField(row, i, name, known.Types[i])
 		if err != nil {
-			return nil, At(err, fn)
+			return nil, resolve.At(err, fn)
 		}
-		columns[i] = scopeColumn{name: name, typ: known.Types[i], x: x}
+		columns[i] = ScopeColumn{Name: name, Typ: known.Types[i], X: x}
 	}
 	return columns, nil
 }
@@ -292,16 +293,16 @@ func withOrdinality(s plan.Stage) *plan.RowsFrom {
 
 // functionSeries binds a function in FROM. It usually returns one plan.Series per output column. If the function
 // returns composite values, the result is a single plan.Series of records, whose fields are the output columns.
-func (b *queryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
+func (b *QueryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*plan.Series, error) {
 	call, ok := fn.Call.(*ast.Call)
 	switch {
-	case ok && call.Name == "unnest" && len(call.Args) == 1 && setReturning(call):
+	case ok && call.Name == "unnest" && len(call.Args) == 1 && SetReturning(call):
 		return b.exprs.series(call, p)
 	case fn.ColumnDefs != nil, ok && nullTableCast(call) != nil && b.exprs.populatedDomain(call, p) == nil:
 		return b.exprs.jsonRecordSeries(fn, call, p)
-	case ok && setReturning(call):
+	case ok && SetReturning(call):
 		return b.exprs.series(call, p)
-	case b.names.catalogFunction(fn.Call) != nil:
+	case b.names.CatalogFunction(fn.Call) != nil:
 		return nil, pgerror.NotSupported("%s in ROWS FROM, or WITH ORDINALITY,", call.Name).At(fn.Position())
 	}
 	x, err := b.exprs.Expr(fn.Call, p)
@@ -309,7 +310,7 @@ func (b *queryBinder) functionSeries(fn *ast.TableFunc, p *ClauseContext) ([]*pl
 		return nil, err
 	}
 	if x, err = expr.ResolveUnknown(x); err != nil {
-		return nil, At(err, fn)
+		return nil, resolve.At(err, fn)
 	}
 	return []*plan.Series{{Kind: plan.SingleValue, Args: []expr.Expr{x}, Type: x.Type()}}, nil
 }

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 
@@ -8,14 +9,15 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // groupBy binds GROUP BY. It then rewrites the expressions that are evaluated after grouping to refer to grouping
 // keys and aggregates.
-func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
-	if len(s.GroupBy) > maxResultColumns {
-		return errTooManyColumns()
+func (b *QueryBinder) groupBy(s *ast.Select, sel *SelectBuilder) error {
+	if len(s.GroupBy) > MaxResultColumns {
+		return ErrTooManyColumns()
 	}
 	if hasGroupingSets(s) {
 		sel.ownKeys = make(map[int]int)
@@ -28,7 +30,7 @@ func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 			sel.groupIndex.Add(sel.groups[i], i)
 		}
 	}
-	grouped := len(s.GroupBy) > 0 || sel.grouped || len(sel.aggregates.calls)+len(sel.aggregates.groupings) > 0
+	grouped := len(s.GroupBy) > 0 || sel.grouped || len(sel.Aggregates.Calls)+len(sel.Aggregates.groupings) > 0
 	if err := sel.placeSeries(s, grouped); err != nil || !grouped {
 		return err
 	}
@@ -38,7 +40,7 @@ func (b *queryBinder) groupBy(s *ast.Select, sel *selectBuilder) error {
 
 // bindGroupingKey binds a GROUP BY expression and returns its index in sel.groups. With grouping sets, an output column
 // that repeats an earlier one is a key of its own, because a set may contain only one of the two.
-func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, error) {
+func (b *QueryBinder) bindGroupingKey(e ast.Expr, sel *SelectBuilder) (int, error) {
 	x, item, err := b.groupKey(e, sel)
 	if err == nil && x == nil {
 		x, err = groupItem(item, e, sel)
@@ -49,7 +51,7 @@ func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, erro
 	if err := checkComparable(x.Type(), e); err != nil {
 		return 0, err
 	}
-	if sel.ownKeys != nil && slices.ContainsFunc(sel.items[:item], func(c outputColumn) bool { return expr.Same(c.x, x) }) {
+	if sel.ownKeys != nil && slices.ContainsFunc(sel.Items[:item], func(c OutputColumn) bool { return expr.Same(c.X, x) }) {
 		if _, known := sel.ownKeys[item]; !known {
 			sel.ownKeys[item] = len(sel.groups)
 			sel.groups = append(sel.groups, x)
@@ -64,14 +66,14 @@ func (b *queryBinder) bindGroupingKey(e ast.Expr, sel *selectBuilder) (int, erro
 
 // groupKey resolves a GROUP BY item. A bare name refers to an input column if there is one, and otherwise to an
 // output column. It returns either an expression and 0, or nil and the index of an output column.
-func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, error) {
-	p := &ClauseContext{Name: "GROUP BY", Scope: sel.from.scope, series: sel.series}
+func (b *QueryBinder) groupKey(e ast.Expr, sel *SelectBuilder) (expr.Expr, int, error) {
+	p := &ClauseContext{Name: "GROUP BY", Scope: sel.From.Scope, series: sel.Series}
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star || len(e.Parts) != 1 {
 			break
 		}
-		c, _, err := b.columns.column(sel.from.scope, e, postgresColumns)
+		c, _, err := b.columns.column(sel.From.Scope, e, postgresColumns)
 		if err == nil {
 			return b.columns.reference(c, e), 0, nil
 		}
@@ -86,7 +88,7 @@ func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, 
 			x, err := b.exprs.Expr(e, p)
 			return x, 0, err
 		}
-		b.names.bindings().noteOutput(e, i)
+		b.names.Bindings().noteOutput(e, i)
 		return nil, i, nil
 	case *ast.Literal:
 		i, err := sel.byNumber(e, "GROUP BY")
@@ -97,14 +99,14 @@ func (b *queryBinder) groupKey(e ast.Expr, sel *selectBuilder) (expr.Expr, int, 
 		return nil, 0, err
 	}
 	x, err = expr.ResolveUnknown(x)
-	return x, 0, At(err, e)
+	return x, 0, resolve.At(err, e)
 }
 
-func groupItem(i int, e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
+func groupItem(i int, e ast.Expr, sel *SelectBuilder) (expr.Expr, error) {
 	if _, err := sortItem(i, e, sel); err != nil {
 		return nil, err
 	}
-	x := sel.items[i].x
+	x := sel.Items[i].X
 	columns := map[int]bool{}
 	expr.Columns(x, columns)
 	for c := range columns {
@@ -112,18 +114,18 @@ func groupItem(i int, e ast.Expr, sel *selectBuilder) (expr.Expr, error) {
 			continue
 		}
 		if c >= groupingBase {
-			return nil, pgerror.New(pgerror.GroupingError, "grouping operations are not allowed in GROUP BY").At(startPosition(sel.items[i].at))
+			return nil, pgerror.New(pgerror.GroupingError, "grouping operations are not allowed in GROUP BY").At(resolve.StartPosition(sel.Items[i].at))
 		}
 		if c >= windowBase {
-			return nil, windowError(sel.items[i].at, "window functions are not allowed in GROUP BY")
+			return nil, windowError(sel.Items[i].at, "window functions are not allowed in GROUP BY")
 		}
-		return nil, pgerror.New(pgerror.GroupingError, "aggregate functions are not allowed in GROUP BY").At(startPosition(sel.items[i].at))
+		return nil, pgerror.New(pgerror.GroupingError, "aggregate functions are not allowed in GROUP BY").At(resolve.StartPosition(sel.Items[i].at))
 	}
 	return x, nil
 }
 
 // addGroup appends a grouping key and returns its index.
-func (sel *selectBuilder) addGroup(x expr.Expr) int {
+func (sel *SelectBuilder) addGroup(x expr.Expr) int {
 	sel.groups = append(sel.groups, x)
 	sel.groupIndex.Add(x, len(sel.groups)-1)
 	return len(sel.groups) - 1
@@ -131,9 +133,9 @@ func (sel *selectBuilder) addGroup(x expr.Expr) int {
 
 // rewriteAfterGrouping rewrites the select list, HAVING and ORDER BY to refer to the aggregation's output row,
 // which holds the grouping keys followed by the aggregates.
-func (b *queryBinder) rewriteAfterGrouping(sel *selectBuilder) error {
+func (b *QueryBinder) rewriteAfterGrouping(sel *SelectBuilder) error {
 	r := groupByRewriter{binder: b, sel: sel, keyed: sel.tablesGroupedByKey()}
-	for _, a := range sel.aggregates.calls {
+	for _, a := range sel.Aggregates.Calls {
 		for i := 0; a.OrderedSet() && i < len(a.Args); i++ {
 			direct := a.Args[i]
 			if err := r.rewrite(&direct); err != nil {
@@ -148,7 +150,7 @@ func (b *queryBinder) rewriteAfterGrouping(sel *selectBuilder) error {
 		}
 	}
 	for item, key := range sel.ownKeys {
-		x := &sel.items[item].x
+		x := &sel.Items[item].X
 		*x = expr.NewColumn(groupBase+key, (*x).Type(), expr.ColumnLabel(*x))
 	}
 	if err := sel.eachPostGroupExpr(r.rewrite); err != nil {
@@ -161,7 +163,7 @@ func (b *queryBinder) rewriteAfterGrouping(sel *selectBuilder) error {
 
 // nullInSomeSet reports whether x reads a grouping key that is absent from some grouping set, and therefore NULL in
 // that set's rows.
-func (sel *selectBuilder) nullInSomeSet(x expr.Expr) bool {
+func (sel *SelectBuilder) nullInSomeSet(x expr.Expr) bool {
 	used := map[int]bool{}
 	expr.Columns(x, used)
 	for c := range used {
@@ -173,9 +175,9 @@ func (sel *selectBuilder) nullInSomeSet(x expr.Expr) bool {
 }
 
 // eachPostGroupExpr calls f for every expression that is evaluated after aggregation.
-func (sel *selectBuilder) eachPostGroupExpr(f func(*expr.Expr) error) error {
-	for i := range sel.items {
-		if err := f(&sel.items[i].x); err != nil {
+func (sel *SelectBuilder) eachPostGroupExpr(f func(*expr.Expr) error) error {
+	for i := range sel.Items {
+		if err := f(&sel.Items[i].X); err != nil {
 			return err
 		}
 	}
@@ -196,17 +198,17 @@ func (sel *selectBuilder) eachPostGroupExpr(f func(*expr.Expr) error) error {
 			}
 		}
 	}
-	if sel.series != nil && sel.series.afterGrouping {
-		if err := sel.series.each(f); err != nil {
+	if sel.Series != nil && sel.Series.afterGrouping {
+		if err := sel.Series.each(f); err != nil {
 			return err
 		}
 	}
-	return sel.windows.each(f)
+	return sel.Windows.each(f)
 }
 
 // tablesGroupedByKey reports for each table whether its whole primary key is in every grouping set. All columns of
 // such a table are functionally dependent on the grouping keys.
-func (sel *selectBuilder) tablesGroupedByKey() map[*logical.Table]bool {
+func (sel *SelectBuilder) tablesGroupedByKey() map[*logical.Table]bool {
 	grouped := map[logical.ColumnID]bool{}
 	for i, g := range sel.groups {
 		if c, ok := g.(*expr.Column); ok && sel.inAllSets(i) {
@@ -214,7 +216,7 @@ func (sel *selectBuilder) tablesGroupedByKey() map[*logical.Table]bool {
 		}
 	}
 	keyed := map[*logical.Table]bool{}
-	for _, t := range sel.from.tables {
+	for _, t := range sel.From.tables {
 		key := t.Table.DeclaredKey()
 		keyed[t] = key != nil && !slices.ContainsFunc(key, func(k int) bool { return !grouped[t.Base+k] })
 	}
@@ -222,8 +224,8 @@ func (sel *selectBuilder) tablesGroupedByKey() map[*logical.Table]bool {
 }
 
 // tableOf returns the table that a column belongs to, or nil if it is not a table column.
-func (sel *selectBuilder) tableOf(column logical.ColumnID) *logical.Table {
-	tables := sel.from.tables
+func (sel *SelectBuilder) tableOf(column logical.ColumnID) *logical.Table {
+	tables := sel.From.tables
 	i := sort.Search(len(tables), func(i int) bool { return tables[i].Base > column }) - 1
 	if i < 0 || column >= tables[i].Base+len(tables[i].Table.Columns)+len(catalog.SystemColumns) {
 		return nil
@@ -236,8 +238,8 @@ func (sel *selectBuilder) tableOf(column logical.ColumnID) *logical.Table {
 const groupBase = aggregateBase << 1
 
 type groupByRewriter struct {
-	binder *queryBinder
-	sel    *selectBuilder
+	binder *QueryBinder
+	sel    *SelectBuilder
 	keyed  map[*logical.Table]bool
 	// inSubquery is true while the outer references of a subquery are being visited.
 	inSubquery bool
@@ -272,7 +274,7 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 		switch {
 		case !ok || c.Index >= aggregateBase:
 		case r.keyed[r.sel.tableOf(c.Index)]:
-			r.binder.names.stored.notePrimaryKeyDependency(r.sel.tableOf(c.Index).Table)
+			r.binder.names.Stored.NotePrimaryKeyDependency(r.sel.tableOf(c.Index).Table)
 			i := r.sel.addGroup(c)
 			for n := range r.sel.sets {
 				r.sel.sets[n] = append(r.sel.sets[n], i)
@@ -284,7 +286,7 @@ func (r *groupByRewriter) rewrite(x *expr.Expr) error {
 		return rejection == nil
 	}
 	if err := expr.WalkInterruptible(r.binder.ctx, *x, visit); err != nil || rejection != nil {
-		return firstError(rejection, err)
+		return cmp.Or(rejection, err)
 	}
 	out, err := expr.RewriteInterruptible(r.binder.ctx, *x, func(n expr.Expr) (expr.Expr, error) {
 		if g, ok := groups[n]; ok {
@@ -323,18 +325,18 @@ func (r *groupByRewriter) assignColumns(x *expr.Expr) error {
 
 func (r *groupByRewriter) ungroupedColumnError(c *expr.Column) error {
 	name := c.Name
-	for _, rel := range r.sel.from.scope.relations {
-		for _, col := range rel.columns {
-			if col.index == c.Index && col.x == nil {
-				name = rel.name + "." + col.name
+	for _, rel := range r.sel.From.Scope.Relations {
+		for _, col := range rel.Columns {
+			if col.Index == c.Index && col.X == nil {
+				name = rel.Name + "." + col.Name
 			}
 		}
 	}
 	if r.inSubquery {
-		return pgerror.New(pgerror.GroupingError, "subquery uses ungrouped column %q from outer query", name).At(r.binder.columns.positions[c])
+		return pgerror.New(pgerror.GroupingError, "subquery uses ungrouped column %q from outer query", name).At(r.binder.columns.Positions[c])
 	}
 	return pgerror.New(pgerror.GroupingError, "column %q must appear in the GROUP BY clause or be used in an aggregate function", name).
-		At(r.binder.columns.positions[c])
+		At(r.binder.columns.Positions[c])
 }
 
 func hasGroupingSets(s *ast.Select) bool {

@@ -1,21 +1,14 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
-)
-
-const (
-	maxGroupingSets = 4096
-	// maxGroupingMembers limits the total number of keys in all grouping sets of a statement, including the
-	// intermediate sets built during expansion.
-	maxGroupingMembers = 1 << 18
-	maxCube            = 12
-	maxGroupingArgs    = 31
 )
 
 // groupingBase is the first of the placeholder column numbers that represent GROUPING calls during binding.
@@ -30,21 +23,21 @@ type groupingCall struct {
 
 // groupingSets binds the elements of GROUP BY. Each element expands to a list of grouping sets; a plain expression
 // is one set with one key. The query's grouping sets are the cross product of those lists.
-func (b *queryBinder) groupingSets(s *ast.Select, sel *selectBuilder) error {
+func (b *QueryBinder) groupingSets(s *ast.Select, sel *SelectBuilder) error {
 	sets := [][]int{nil}
 	for _, e := range s.GroupBy {
 		of, err := b.expandGroupingElement(e, sel)
 		if err != nil {
 			return err
 		}
-		if len(sets)*len(of) > maxGroupingSets {
-			return pgerror.New("54001", "too many grouping sets present (maximum %d)", maxGroupingSets)
+		if len(sets)*len(of) > resolve.MaxGroupingSets {
+			return pgerror.New("54001", "too many grouping sets present (maximum %d)", resolve.MaxGroupingSets)
 		}
 		var all [][]int
 		for _, set := range sets {
 			for _, more := range of {
 				both := union(set, more)
-				if err := b.budget.countGroupingSet(both); err != nil {
+				if err := b.budget.CountGroupingSet(both); err != nil {
 					return err
 				}
 				all = append(all, both)
@@ -70,8 +63,8 @@ func union(a, b []int) []int {
 }
 
 // expandGroupingElement returns the grouping sets that one element of GROUP BY expands to.
-func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][]int, error) {
-	if err := b.budget.countNode(); err != nil {
+func (b *QueryBinder) expandGroupingElement(e ast.Expr, sel *SelectBuilder) ([][]int, error) {
+	if err := b.budget.CountNode(); err != nil {
 		return nil, err
 	}
 	g, ok := e.(*ast.GroupingSet)
@@ -89,8 +82,8 @@ func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][
 			if err != nil {
 				return nil, err
 			}
-			if sets = append(sets, more...); len(sets) > maxGroupingSets {
-				return nil, pgerror.New("54001", "too many grouping sets present (maximum %d)", maxGroupingSets)
+			if sets = append(sets, more...); len(sets) > resolve.MaxGroupingSets {
+				return nil, pgerror.New("54001", "too many grouping sets present (maximum %d)", resolve.MaxGroupingSets)
 			}
 		}
 		return sets, nil
@@ -105,15 +98,15 @@ func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][
 	if g.Kind == ast.Rollup {
 		for n := len(parts); n >= 0; n-- {
 			set := union(nil, slices.Concat(parts[:n]...))
-			if err := b.budget.countGroupingSet(set); err != nil {
+			if err := b.budget.CountGroupingSet(set); err != nil {
 				return nil, err
 			}
 			sets = append(sets, set)
 		}
 		return sets, nil
 	}
-	if len(parts) > maxCube {
-		return nil, pgerror.New(pgerror.TooManyColumns, "CUBE is limited to %d elements", maxCube).At(g.Position())
+	if len(parts) > resolve.MaxCube {
+		return nil, pgerror.New(pgerror.TooManyColumns, "CUBE is limited to %d elements", resolve.MaxCube).At(g.Position())
 	}
 	for mask := 1<<len(parts) - 1; mask >= 0; mask-- {
 		var set []int
@@ -122,7 +115,7 @@ func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][
 				set = union(set, part)
 			}
 		}
-		if err := b.budget.countGroupingSet(set); err != nil {
+		if err := b.budget.CountGroupingSet(set); err != nil {
 			return nil, err
 		}
 		sets = append(sets, set)
@@ -131,7 +124,7 @@ func (b *queryBinder) expandGroupingElement(e ast.Expr, sel *selectBuilder) ([][
 }
 
 // groupList binds an expression, or a parenthesized list of expressions, as one grouping set.
-func (b *queryBinder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
+func (b *QueryBinder) groupList(e ast.Expr, sel *SelectBuilder) ([]int, error) {
 	list := []ast.Expr{e}
 	if row, ok := e.(*ast.Row); ok && !row.Explicit {
 		list = row.Args
@@ -139,7 +132,7 @@ func (b *queryBinder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
 	var set []int
 	for _, e := range list {
 		i, err := b.bindGroupingKey(e, sel)
-		if err = firstError(err, b.budget.Interrupted()); err != nil {
+		if err = cmp.Or(err, b.budget.Interrupted()); err != nil {
 			return nil, err
 		}
 		set = append(set, i)
@@ -147,7 +140,7 @@ func (b *queryBinder) groupList(e ast.Expr, sel *selectBuilder) ([]int, error) {
 	return union(nil, set), nil
 }
 
-func (sel *selectBuilder) inAllSets(group int) bool {
+func (sel *SelectBuilder) inAllSets(group int) bool {
 	return !slices.ContainsFunc(sel.sets, func(set []int) bool { return !inSet(set, group) })
 }
 
@@ -159,8 +152,8 @@ func inSet(set []int, group int) bool {
 // grouping binds GROUPING(...). It returns a placeholder column, which is replaced once the grouping sets are
 // known.
 func (b *ExprBinder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, error) {
-	if len(e.Args) > maxGroupingArgs {
-		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", maxGroupingArgs+1).At(e.Position())
+	if len(e.Args) > resolve.MaxGroupingArgs {
+		return nil, pgerror.New("54023", "GROUPING must have fewer than %d arguments", resolve.MaxGroupingArgs+1).At(e.Position())
 	}
 	known := p.Scope.outerParamCounts()
 	args, err := b.list(e.Args, &ClauseContext{Name: "GROUPING", Scope: p.Scope})
@@ -173,7 +166,7 @@ func (b *ExprBinder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, err
 		if err != nil {
 			return nil, err
 		}
-		return b.columns.correlate(x, out, p.Scope)
+		return b.Columns.correlate(x, out, p.Scope)
 	}
 	if p.inAggregate {
 		return nil, pgerror.New(pgerror.GroupingError, "aggregate function calls cannot be nested").At(e.Position())
@@ -188,8 +181,8 @@ func (b *ExprBinder) grouping(e *ast.Grouping, p *ClauseContext) (expr.Expr, err
 
 // resolveGroupingCalls replaces each GROUPING placeholder in x with a lookup by grouping set number. That number is
 // the column after the aggregates.
-func (b *queryBinder) resolveGroupingCalls(x expr.Expr, sel *selectBuilder) (expr.Expr, error) {
-	if len(sel.aggregates.groupings) == 0 {
+func (b *QueryBinder) resolveGroupingCalls(x expr.Expr, sel *SelectBuilder) (expr.Expr, error) {
+	if len(sel.Aggregates.groupings) == 0 {
 		return x, nil
 	}
 	return expr.RewriteInterruptible(b.ctx, x, func(n expr.Expr) (expr.Expr, error) {
@@ -197,20 +190,20 @@ func (b *queryBinder) resolveGroupingCalls(x expr.Expr, sel *selectBuilder) (exp
 		if !ok || c.Index < groupingBase || c.Index >= seriesBase {
 			return n, nil
 		}
-		if err := b.budget.reserveMemory(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
+		if err := b.budget.ReserveMemory(len(sel.sets) * int(datum.SlotBytes)); err != nil { // one precomputed value per grouping set
 			return nil, err
 		}
-		return sel.groupingValue(&sel.aggregates.groupings[c.Index-groupingBase])
+		return sel.groupingValue(&sel.Aggregates.groupings[c.Index-groupingBase])
 	})
 }
 
-func (sel *selectBuilder) groupingValue(g *groupingCall) (expr.Expr, error) {
+func (sel *SelectBuilder) groupingValue(g *groupingCall) (expr.Expr, error) {
 	places := make([]int, len(g.args))
 	for i, x := range g.args {
 		place, ok := sel.groupIndex.Find(x)
 		if !ok {
 			return nil, pgerror.New(pgerror.GroupingError, "arguments to GROUPING must be grouping expressions of the associated query level").
-				At(startPosition(g.at.Args[i]))
+				At(resolve.StartPosition(g.at.Args[i]))
 		}
 		places[i] = place
 	}
@@ -229,7 +222,7 @@ func (sel *selectBuilder) groupingValue(g *groupingCall) (expr.Expr, error) {
 		values[n] = datum.NewInt(mask)
 	}
 	// This is a placeholder column number. groupByRewriter.assignColumns assigns the final one.
-	set := expr.NewColumn(aggregateBase+len(sel.aggregates.calls), datum.Int4, "grouping set")
+	set := expr.NewColumn(aggregateBase+len(sel.Aggregates.Calls), datum.Int4, "grouping set")
 	number, err := expr.NewOperator("+", set, expr.NewConst(datum.NewInt(1), datum.Int4))
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -34,7 +35,7 @@ func (b *ExprBinder) populateRecord(call *ast.Call, p *ClauseContext) (expr.Expr
 		return nil, undefinedFunctionError(call.Name, call, []expr.Expr{base, object})
 	}
 	if object, err = expr.Coerce(object, t, expr.Implicit); err != nil {
-		return nil, At(err, call.Args[1])
+		return nil, resolve.At(err, call.Args[1])
 	}
 	row, err := b.populate(call, base, object, fields)
 	if domain := b.populatedDomain(call, p); err == nil && domain != nil {
@@ -56,7 +57,7 @@ func (b *ExprBinder) populatedDomain(call *ast.Call, p *ClauseContext) *catalog.
 func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []jsonRecordField) (expr.Expr, error) {
 	record, err := expr.NewFunction("json_record", object)
 	if err != nil {
-		return nil, At(err, call)
+		return nil, resolve.At(err, call)
 	}
 	for _, x := range []expr.Expr{base, object} {
 		if err := b.prepareRepeatedArg(x, 2*len(fields), call); err != nil {
@@ -67,12 +68,12 @@ func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []j
 	for i := range fields {
 		names[i] = fields[i].name
 		if values[i], err = fields[i].extractOrBase(b, call, base, i, record); err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 	}
 	var row expr.Expr
 	if base.Type().IsComposite() {
-		row, err = b.changeComposite(base, values, func(i int, kept, checked expr.Expr) (expr.Expr, error) {
+		row, err = b.ChangeComposite(base, values, func(i int, kept, checked expr.Expr) (expr.Expr, error) {
 			given, err := fields[i].valueIn(record)
 			if err != nil {
 				return nil, err
@@ -83,10 +84,10 @@ func (b *ExprBinder) populate(call *ast.Call, base, object expr.Expr, fields []j
 		row, err = b.newRow(names, values, call)
 	}
 	if err != nil {
-		return nil, At(err, call)
+		return nil, resolve.At(err, call)
 	}
 	row, err = ifNull(object, base, row)
-	return row, At(err, call)
+	return row, resolve.At(err, call)
 }
 
 // populatedRow binds the base row argument and returns its fields.
@@ -94,7 +95,7 @@ func (b *ExprBinder) populatedRow(call *ast.Call, p *ClauseContext) (base expr.E
 	if base, err = b.Expr(call.Args[0], p); err != nil {
 		return nil, nil, err
 	}
-	row := b.rowTypes.fields(base.Type())
+	row := b.RowTypes.Fields(base.Type())
 	switch {
 	case base.Type().Kind() != datum.KindRecord:
 		return nil, nil, errNoRow(call)
@@ -136,17 +137,17 @@ func (f *jsonRecordField) extractOrBase(b *ExprBinder, call *ast.Call, base expr
 		return nil, err
 	}
 	if f.typ.IsComposite() && nullTableCast(call) == nil {
-		if c.x, err = b.populateNested(call, old, given, c.x); err != nil {
+		if c.X, err = b.populateNested(call, old, given, c.X); err != nil {
 			return nil, err
 		}
 	}
-	return ifNull(given, old, c.x)
+	return ifNull(given, old, c.X)
 }
 
 // populateNested returns the new value of the composite field old. If the JSON value is an object, the attributes that
 // it lacks keep their values. Otherwise the result is converted.
 func (b *ExprBinder) populateNested(call *ast.Call, old, value, converted expr.Expr) (expr.Expr, error) {
-	row := b.rowTypes.fields(old.Type())
+	row := b.RowTypes.Fields(old.Type())
 	if row == nil {
 		return converted, nil
 	}
@@ -176,6 +177,6 @@ func (b *ExprBinder) prepareRepeatedArg(x expr.Expr, places int, call *ast.Call)
 	if expr.VolatilityOf(x) == expr.Volatile {
 		return pgerror.NotSupported("a volatile argument of %s", call.Name).At(call.Position())
 	}
-	b.subqueries.markRepeated(x)
-	return b.budget.countCopies(x, places)
+	b.Subqueries.MarkRepeated(x)
+	return b.Budget.CountCopies(x, places)
 }

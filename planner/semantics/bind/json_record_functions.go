@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -43,7 +44,7 @@ func (b *ExprBinder) jsonRecordSeries(fn *ast.TableFunc, call *ast.Call, p *Clau
 		kind, list = plan.SingleValue, "json_record"
 	}
 	if x, err = expr.NewFunction(list, x); err != nil {
-		return nil, At(err, fn)
+		return nil, resolve.At(err, fn)
 	}
 	return []*plan.Series{{Kind: kind, Args: []expr.Expr{x}, Type: t}}, nil
 }
@@ -79,7 +80,7 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 	for i := range fn.ColumnDefs {
 		def := &fn.ColumnDefs[i]
 		f := jsonRecordField{name: def.Name, at: def}
-		t, domain, err := b.names.TypeOrDomain(def.Type)
+		t, domain, err := b.Names.TypeOrDomain(def.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +95,7 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 	columns, err := b.castFields(row, call)
 	for _, c := range columns {
 		if c.Domain != nil {
-			c.Domain = b.names.useDomain(b.config.Catalog.Definitions.Get(c.Domain.OID), c.Domain.Array)
+			c.Domain = b.Names.UseDomain(b.Config.Catalog.Definitions.Get(c.Domain.OID), c.Domain.Array)
 		}
 		fields = append(fields, jsonRecordField{c.Name, c.Type, c.Domain, row})
 	}
@@ -103,11 +104,11 @@ func (b *ExprBinder) recordFields(fn *ast.TableFunc) ([]jsonRecordField, error) 
 
 // castFields returns the fields of the composite type in the result of nullTableCast.
 func (b *ExprBinder) castFields(row *ast.Cast, call *ast.Call) ([]catalog.Column, error) {
-	t, err := b.names.TypeName(row.Type)
+	t, err := b.Names.TypeName(row.Type)
 	if err != nil {
 		return nil, err
 	}
-	fields, ok := b.config.Catalog.Fields(t)
+	fields, ok := b.Config.Catalog.Fields(t)
 	if !ok {
 		return nil, errNoRow(call)
 	}
@@ -132,32 +133,32 @@ func (b *ExprBinder) populateRecordset(call *ast.Call, args []expr.Expr, p *Clau
 		objects, err = expr.Coerce(objects, rows, expr.Input)
 	}
 	if domain := b.populatedDomain(call, p); err == nil && domain != nil {
-		objects, err = b.applyDomainChecks(objects, b.names.useDomain(b.config.Catalog.Definitions.Get(domain.OID), true))
+		objects, err = b.applyDomainChecks(objects, b.Names.UseDomain(b.Config.Catalog.Definitions.Get(domain.OID), true))
 	}
 	if err != nil {
-		return nil, At(err, call)
+		return nil, resolve.At(err, call)
 	}
 	return unnestSeries(call, objects)
 }
 
 // extract returns a column that extracts f from record and converts it to f's type.
-func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c scopeColumn, err error) {
-	if err := b.budget.reserveMemory(2 * columnBytes); err != nil { // the column and the function calls that compute it
+func (f *jsonRecordField) extract(b *ExprBinder, record expr.Expr) (c ScopeColumn, err error) {
+	if err := b.Budget.ReserveMemory(2 * resolve.ColumnBytes); err != nil { // the column and the function calls that compute it
 		return c, err
 	}
-	c.name, c.typ = f.name, f.typ
-	c.x, err = expr.NewJSONField(record, f.name, f.typ)
+	c.Name, c.Typ = f.name, f.typ
+	c.X, err = expr.NewJSONField(record, f.name, f.typ)
 	if err == nil && f.domain != nil {
-		c.x, err = b.applyDomainChecks(c.x, f.domain)
-		c.known = checked.OfColumn(f.domain)
+		c.X, err = b.applyDomainChecks(c.X, f.domain)
+		c.Known = checked.OfColumn(f.domain)
 	}
-	return c, At(err, f.at)
+	return c, resolve.At(err, f.at)
 }
 
 // populatedType returns the composite type whose fields recordFields returns for stored text, or the zero Type.
 func (b *ExprBinder) populatedType(fn *ast.TableFunc) (t datum.Type) {
-	if call, ok := fn.Call.(*ast.Call); ok && b.names.stored != nil && fn.ColumnDefs == nil && nullTableCast(call) != nil {
-		t, _ = b.names.TypeName(nullTableCast(call).Type) // recordFields reports the error
+	if call, ok := fn.Call.(*ast.Call); ok && b.Names.Stored != nil && fn.ColumnDefs == nil && nullTableCast(call) != nil {
+		t, _ = b.Names.TypeName(nullTableCast(call).Type) // recordFields reports the error
 	}
 	return t
 }

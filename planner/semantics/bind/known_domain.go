@@ -27,16 +27,16 @@ type knownDomains struct {
 	userCalls map[*ast.Call]checked.Domain
 }
 
-// noteDomain records the domain of x. No expression over x inherits it.
-func (b *columnBinder) noteDomain(x expr.Expr, d checked.Domain) {
-	if b.domains.byExpr == nil {
+// NoteDomain records the domain of x. No expression over x inherits it.
+func (b *ColumnBinder) NoteDomain(x expr.Expr, d checked.Domain) {
+	if b.Domains.byExpr == nil {
 		if d.IsZero() {
 			return
 		}
-		b.domains.byExpr = make(map[expr.Expr]checked.Domain)
-		b.domains.bySyntax = make(map[ast.Expr]checked.Domain)
+		b.Domains.byExpr = make(map[expr.Expr]checked.Domain)
+		b.Domains.bySyntax = make(map[ast.Expr]checked.Domain)
 	}
-	b.domains.byExpr[x] = d
+	b.Domains.byExpr[x] = d
 }
 
 func (k *knownDomains) noteUserCall(e *ast.Call, result checked.Domain) {
@@ -46,12 +46,12 @@ func (k *knownDomains) noteUserCall(e *ast.Call, result checked.Domain) {
 	k.userCalls[e] = result
 }
 
-// of returns the domain of a bound expression.
-func (k *knownDomains) of(x expr.Expr) checked.Domain { return k.byExpr[x] }
+// Of returns the domain of a bound expression.
+func (k *knownDomains) Of(x expr.Expr) checked.Domain { return k.byExpr[x] }
 
-// ofConverted is like of, after x has been converted to the base type of a domain. Restoring the type modifier does not
+// OfConverted is like of, after x has been converted to the base type of a domain. Restoring the type modifier does not
 // change a value that has this domain.
-func (k *knownDomains) ofConverted(x expr.Expr) checked.Domain {
+func (k *knownDomains) OfConverted(x expr.Expr) checked.Domain {
 	d, noted := k.byExpr[x]
 	if c, ok := x.(*expr.Cast); ok && !noted && c.Typ.Is(c.Arg.Type()) {
 		return k.byExpr[c.Arg]
@@ -62,10 +62,10 @@ func (k *knownDomains) ofConverted(x expr.Expr) checked.Domain {
 // checkedDomain returns the domain whose checks x need not pass again. A query that is bound for display keeps its casts, although
 // its domains select the same overloads.
 func (b *ExprBinder) checkedDomain(x expr.Expr) checked.Domain {
-	if b.names.describing {
+	if b.Names.Describing {
 		return checked.Domain{}
 	}
-	return b.columns.domains.ofConverted(x)
+	return b.Columns.Domains.OfConverted(x)
 }
 
 // IsChecked reports whether x, which has been converted to the base type of d, has that domain already. d may be nil.
@@ -77,9 +77,9 @@ func (b *ExprBinder) IsChecked(x expr.Expr, d *catalog.ColumnDomain) bool {
 // follows their domains.
 func RowScopeWithDomains(t *catalog.Table) *Scope {
 	s := RowScope(t)
-	for i := range s.relations[0].columns {
-		if c := &s.relations[0].columns[i]; c.attr > 0 && !c.hidden {
-			c.known = checked.OfColumn(t.Columns[c.attr-1].Domain)
+	for i := range s.Relations[0].Columns {
+		if c := &s.Relations[0].Columns[i]; c.Attr > 0 && !c.hidden {
+			c.Known = checked.OfColumn(t.Columns[c.Attr-1].Domain)
 		}
 	}
 	return s
@@ -87,10 +87,11 @@ func RowScopeWithDomains(t *catalog.Table) *Scope {
 
 // common returns the domain that all the expressions have.
 func (k *knownDomains) common(list ...ast.Expr) checked.Domain {
-	return commonDomain(list, func(e ast.Expr) checked.Domain { return k.bySyntax[e] })
+	return CommonDomain(list, func(e ast.Expr) checked.Domain { return k.bySyntax[e] })
 }
 
-func commonDomain[T any](list []T, domainOf func(T) checked.Domain) (d checked.Domain) {
+// CommonDomain returns the domain that all elements of list have, if there is one.
+func CommonDomain[T any](list []T, domainOf func(T) checked.Domain) (d checked.Domain) {
 	if len(list) > 0 {
 		d = domainOf(list[0])
 	}
@@ -106,26 +107,26 @@ func (r *Resolver) followed(d checked.Domain) checked.Domain {
 	if d.OID == 0 {
 		return d
 	}
-	if def := r.config.Catalog.Definitions.Get(d.OID); def != nil {
-		return checked.OfColumn(r.useDomain(def, d.Array))
+	if def := r.Config.Catalog.Definitions.Get(d.OID); def != nil {
+		return checked.OfColumn(r.UseDomain(def, d.Array))
 	}
 	return checked.Domain{}
 }
 
-// fieldDomain returns the domain of field i of a row that has the type t and the domain row.
-func (r *Resolver) fieldDomain(t datum.Type, row checked.Domain, i int, name string) checked.Domain {
+// FieldDomain returns the domain of field i of a row that has the type t and the domain row.
+func (r *Resolver) FieldDomain(t datum.Type, row checked.Domain, i int, name string) checked.Domain {
 	if t.IsComposite() {
-		return r.followed(checked.OfColumn(checked.OfField(r.config.Catalog, t, name)))
+		return r.followed(checked.OfColumn(checked.OfField(r.Config.Catalog, t, name)))
 	}
 	return r.followed(row.Fields.At(i))
 }
 
-// arrayDomain returns the domain of an array that is built from elements, or from arrays, with the domain d.
-func (r *Resolver) arrayDomain(d checked.Domain) checked.Domain {
+// ArrayDomain returns the domain of an array that is built from elements, or from arrays, with the domain d.
+func (r *Resolver) ArrayDomain(d checked.Domain) checked.Domain {
 	if d.OID == 0 {
 		return d
 	}
-	if def := r.config.Catalog.Definitions.Get(d.OID); def == nil || def.Domain.Base.IsArray() { // the array has another dimension instead
+	if def := r.Config.Catalog.Definitions.Get(d.OID); def == nil || def.Domain.Base.IsArray() { // the array has another dimension instead
 		return checked.Domain{}
 	}
 	return checked.Domain{OID: d.OID, Array: true}
@@ -134,8 +135,8 @@ func (r *Resolver) arrayDomain(d checked.Domain) checked.Domain {
 // finishDomain records the domain of e, which has been bound to x.
 func (b *ExprBinder) finishDomain(e ast.Expr, x expr.Expr) {
 	d := b.deriveDomain(e, x)
-	b.columns.noteDomain(x, d)
-	if k := &b.columns.domains; k.bySyntax != nil {
+	b.Columns.NoteDomain(x, d)
+	if k := &b.Columns.Domains; k.bySyntax != nil {
 		k.bySyntax[e] = d
 	}
 }
@@ -143,7 +144,7 @@ func (b *ExprBinder) finishDomain(e ast.Expr, x expr.Expr) {
 // deriveDomain applies PostgreSQL's type rules. If an expression chooses among values, they must all have the domain. Even
 // an untyped NULL reduces the result to the base type.
 func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
-	k := &b.columns.domains
+	k := &b.Columns.Domains
 	if call, ok := x.(*expr.RoutineCall); ok {
 		switch e.(type) {
 		case *ast.Unary, *ast.Binary:
@@ -157,7 +158,7 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 	}
 	switch e := e.(type) {
 	case *ast.ColumnRef, *ast.Param, *ast.Field, *ast.Cast, *ast.Row, *ast.Subquery, *ast.ArraySubquery:
-		return k.of(x) // noted by the function that binds it
+		return k.Of(x) // noted by the function that binds it
 	case *ast.Collate:
 		return k.common(e.X)
 	case *ast.Coalesce:
@@ -171,11 +172,11 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 		}
 		return d
 	case *ast.Array:
-		return b.names.arrayDomain(k.common(e.Elems...))
+		return b.Names.ArrayDomain(k.common(e.Elems...))
 	case *ast.Subscript:
 		d := k.common(e.X).Element()
-		if isSlice(e.Indexes) {
-			return b.names.arrayDomain(d)
+		if IsSlice(e.Indexes) {
+			return b.Names.ArrayDomain(d)
 		}
 		return d
 	case *ast.Binary:
@@ -190,15 +191,15 @@ func (b *ExprBinder) deriveDomain(e ast.Expr, x expr.Expr) checked.Domain {
 
 // callDomain returns the domain of the result of a call whose arguments have been bound.
 func (b *ExprBinder) callDomain(e *ast.Call) checked.Domain {
-	k := &b.columns.domains
+	k := &b.Columns.Domains
 	if d, ok := k.userCalls[e]; ok {
 		return d
 	}
-	if k.bySyntax == nil || b.config.withoutVoidParams(e) != e { // userCalls has the copy
+	if k.bySyntax == nil || b.Config.withoutVoidParams(e) != e { // userCalls has the copy
 		return checked.Domain{}
 	}
 	if combinesArrays(e.Name) {
-		return commonDomain(e.Args, func(arg ast.Expr) checked.Domain { return b.names.arrayDomain(k.common(arg)) })
+		return CommonDomain(e.Args, func(arg ast.Expr) checked.Domain { return b.Names.ArrayDomain(k.common(arg)) })
 	}
 	first := k.common(e.Args[:min(1, len(e.Args))]...)
 	switch e.Name { // the polymorphic functions that return their arguments, or parts of them
@@ -210,9 +211,9 @@ func (b *ExprBinder) callDomain(e *ast.Call) checked.Domain {
 	case "unnest":
 		return first.Element()
 	case "array_agg", "array_fill":
-		return b.names.arrayDomain(first)
+		return b.Names.ArrayDomain(first)
 	case "min", "max", "trim_array":
-		return b.names.arrayDomain(first.Element())
+		return b.Names.ArrayDomain(first.Element())
 	case "mode", "percentile_disc":
 		if len(e.OrderBy) == 1 && (len(e.Args) == 0 || isNumber(e.Args[0])) { // an array of fractions yields an array
 			return k.common(e.OrderBy[0].Expr)
@@ -227,7 +228,7 @@ func combinesArrays(name string) bool {
 }
 
 func (b *ExprBinder) combinedArrayDomain(call *expr.Call) checked.Domain {
-	return commonDomain(call.Args, func(arg expr.Expr) checked.Domain { return b.names.arrayDomain(b.columns.domains.of(arg)) })
+	return CommonDomain(call.Args, func(arg expr.Expr) checked.Domain { return b.Names.ArrayDomain(b.Columns.Domains.Of(arg)) })
 }
 
 func isNumber(e ast.Expr) bool {
@@ -238,20 +239,20 @@ func isNumber(e ast.Expr) bool {
 // castOperandDomain returns the domain of an expression that castOperand has bound.
 func (b *ExprBinder) castOperandDomain(e ast.Expr) checked.Domain {
 	if a, ok := e.(*ast.Array); ok {
-		return b.names.arrayDomain(commonDomain(a.Elems, b.castOperandDomain))
+		return b.Names.ArrayDomain(CommonDomain(a.Elems, b.castOperandDomain))
 	}
-	return b.columns.domains.common(e)
+	return b.Columns.Domains.common(e)
 }
 
 // seriesDomain returns the domain of the values that a function in FROM produces through s.
 func (b *ExprBinder) seriesDomain(fn *ast.TableFunc, s *plan.Series) checked.Domain {
-	k := &b.columns.domains
+	k := &b.Columns.Domains
 	call, _ := fn.Call.(*ast.Call)
 	switch d, isUserCall := k.userCalls[call]; {
 	case isUserCall:
 		return d
 	case s.Kind == plan.Unnest:
-		return k.of(s.Args[0]).Element()
+		return k.Of(s.Args[0]).Element()
 	case s.Kind == plan.SingleValue:
 		return k.common(fn.Call)
 	}
@@ -259,19 +260,19 @@ func (b *ExprBinder) seriesDomain(fn *ast.TableFunc, s *plan.Series) checked.Dom
 }
 
 // noteResultDomains sets the domains of the columns that a function in FROM produces through s.
-func (b *ExprBinder) noteResultDomains(columns []scopeColumn, fn *ast.TableFunc, s *plan.Series) {
+func (b *ExprBinder) noteResultDomains(columns []ScopeColumn, fn *ast.TableFunc, s *plan.Series) {
 	d := b.seriesDomain(fn, s)
 	for i := range columns {
-		columns[i].known = d
+		columns[i].Known = d
 		if s.Type.Kind() == datum.KindRecord {
-			columns[i].known = b.names.fieldDomain(s.Type, d, i, columns[i].name)
+			columns[i].Known = b.Names.FieldDomain(s.Type, d, i, columns[i].Name)
 		}
 	}
 }
 
-func resultDomains(items []outputColumn) (row checked.Row) {
+func resultDomains(items []OutputColumn) (row checked.Row) {
 	for i := range items {
-		row.Set(i, items[i].known)
+		row.Set(i, items[i].Known)
 	}
 	return row
 }
@@ -283,7 +284,7 @@ func (b *ExprBinder) checkRecursiveTerm(q *logical.Select, has, want checked.Row
 		if d.OID == 0 || d.Equal(has.At(i)) {
 			continue
 		}
-		domain := b.names.useDomain(b.config.Catalog.Definitions.Get(d.OID), d.Array)
+		domain := b.Names.UseDomain(b.Config.Catalog.Definitions.Get(d.OID), d.Array)
 		if q.Output[i].Expr, err = b.applyDomainChecks(q.Output[i].Expr, domain); err != nil {
 			return err
 		}
@@ -291,25 +292,7 @@ func (b *ExprBinder) checkRecursiveTerm(q *logical.Select, has, want checked.Row
 	return nil
 }
 
-// decodeRules calls DecodeRules for an INSERT whose rows have been bound.
-func (n *insertBinder) decodeRules(p *plan.Insert) error {
-	for i := range n.table.Columns {
-		p.Domains.Set(i, commonDomain(p.Rows, func(row []expr.Expr) checked.Domain { return n.binder.columns.domains.ofConverted(row[i]) }))
-	}
-	return p.DecodeRules(n.binder.config.Catalog)
-}
-
-// decodeRules calls DecodeRules for the write that applies the assignments.
-func (a *setClauseBinder) decodeRules(m *plan.ModifyRows) error {
-	for i := range a.table.Columns {
-		d := checked.OfColumn(a.table.Columns[i].Domain)
-		if d.IsZero() {
-			continue
-		}
-		if at := slices.IndexFunc(a.set, func(s boundAssignment) bool { return s.Column == i }); at >= 0 {
-			d = a.binder.columns.domains.ofConverted(a.set[at].Value)
-		}
-		m.Domains.Set(i, d)
-	}
-	return m.DecodeRules(a.binder.config.Catalog, a.allAssignments())
+// IsSlice reports whether a list of subscripts selects a slice of an array.
+func IsSlice(part []ast.Index) bool {
+	return slices.ContainsFunc(part, func(p ast.Index) bool { return p.Slice })
 }

@@ -1,12 +1,14 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -18,7 +20,7 @@ func (b *ExprBinder) unary(e *ast.Unary, p *ClauseContext) (expr.Expr, error) {
 }
 
 func (b *ExprBinder) operatorSchema(o ast.Operator) error {
-	if o.Schema != "" && o.Schema != "pg_catalog" && !b.names.hasOperators(o.Schema) && len(b.names.userOperators(o)) == 0 {
+	if o.Schema != "" && o.Schema != "pg_catalog" && !b.Names.HasOperators(o.Schema) && len(b.Names.userOperators(o)) == 0 {
 		return pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s.%s", o.Schema, o.Name).At(o.Position())
 	}
 	return nil
@@ -34,7 +36,7 @@ func (b *ExprBinder) binary(e *ast.Binary, p *ClauseContext) (expr.Expr, error) 
 		return b.compareRows(e, e.Op.Name, l, r, p)
 	}
 	if q, ok := e.R.(*ast.Subquery); ok && lok {
-		return b.subqueries.compareQuery(e, l, q, p)
+		return b.Subqueries.compareQuery(e, l, q, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.L, e.R}, func(x []expr.Expr) (expr.Expr, error) {
 		return b.operator(e.Op, x)
@@ -51,11 +53,11 @@ func (b *ExprBinder) compareRows(n ast.Expr, op string, l, r *ast.Row, p *Clause
 	if err != nil {
 		return nil, err
 	}
-	if err := firstError(b.checkRowOperator(op, left, right), b.collations.pairwiseKeys(op, left, right, ofLeft, ofRight)); err != nil {
-		return nil, At(err, n)
+	if err := cmp.Or(b.checkRowOperator(op, left, right), b.collations.pairwiseKeys(op, left, right, ofLeft, ofRight)); err != nil {
+		return nil, resolve.At(err, n)
 	}
 	x, err := expr.NewRowCompare(op, left, right)
-	return x, withErrorPosition(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
+	return x, resolve.WithErrorPosition(err, n, append(append([]ast.Expr(nil), l.Args...), r.Args...))
 }
 
 func (b *ExprBinder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseContext, join func(expr.Interrupter, []expr.Expr) (expr.Expr, error)) (expr.Expr, error) {
@@ -67,14 +69,14 @@ func (b *ExprBinder) logic(args []ast.Expr, what string, n ast.Expr, p *ClauseCo
 		}
 		list = append(list, x)
 	}
-	x, err := join(b.ctx, list)
-	return x, At(err, n)
+	x, err := join(b.Ctx, list)
+	return x, resolve.At(err, n)
 }
 
 func (b *ExprBinder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) {
 	if r, ok := e.X.(*ast.Row); ok {
 		// A row IS NULL if all its fields are null, and IS NOT NULL if none is.
-		args, _, err := b.fieldList(r.Args, p)
+		args, _, err := b.FieldList(r.Args, p)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +87,7 @@ func (b *ExprBinder) isNull(e *ast.IsNull, p *ClauseContext) (expr.Expr, error) 
 				}
 			}
 			if args[i], err = expr.NewIsNull(args[i], e.Not); err != nil {
-				return nil, At(err, e)
+				return nil, resolve.At(err, e)
 			}
 		}
 		return expr.NewAnd(args...)
@@ -106,7 +108,7 @@ func (b *ExprBinder) isBool(e *ast.IsBool, p *ClauseContext) (expr.Expr, error) 
 		return nil, err
 	}
 	x, err = expr.NewBoolTest(x, truth, e.Not)
-	return x, At(err, e.X)
+	return x, resolve.At(err, e.X)
 }
 
 // distinct binds IS [NOT] DISTINCT FROM. Two rows are distinct if any pair of their fields is.
@@ -177,7 +179,7 @@ func (b *ExprBinder) between(e *ast.Between, p *ClauseContext) (expr.Expr, error
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.Hi}, func(high []expr.Expr) (expr.Expr, error) {
 		args := []expr.Expr{x, low, high[0]}
-		if err := firstError(b.checkImpliedOperator("BETWEEN", ">=", x, low), b.checkImpliedOperator("BETWEEN", "<=", x, high[0])); err != nil {
+		if err := cmp.Or(b.checkImpliedOperator("BETWEEN", ">=", x, low), b.checkImpliedOperator("BETWEEN", "<=", x, high[0])); err != nil {
 			return nil, err
 		}
 		if _, err := b.collations.sortKeys(b.collations.inputs, args); err != nil {
@@ -206,7 +208,7 @@ func (b *ExprBinder) like(e *ast.Like, p *ClauseContext) (expr.Expr, error) {
 
 func (b *ExprBinder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 	if e.Query != nil {
-		x, err := b.subqueries.anyQuery(plan.AnySubquery, "=", e.X, e.Query, e, p)
+		x, err := b.Subqueries.anyQuery(plan.AnySubquery, "=", e.X, e.Query, e, p)
 		if err == nil && e.Not {
 			x, err = expr.NewNot(x)
 		}
@@ -216,7 +218,7 @@ func (b *ExprBinder) in(e *ast.In, p *ClauseContext) (expr.Expr, error) {
 		return b.inRows(e, row, p)
 	}
 	args := append([]ast.Expr{e.X}, e.List...)
-	build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.ctx, x[0], x[1:], e.Not) }
+	build := func(x []expr.Expr) (expr.Expr, error) { return expr.NewIn(b.Ctx, x[0], x[1:], e.Not) }
 	return b.bindWithArgs(e, p, args, b.implyingEquality("IN", build))
 }
 
@@ -236,12 +238,12 @@ func (b *ExprBinder) inRows(e *ast.In, row *ast.Row, p *ClauseContext) (expr.Exp
 			return nil, err
 		}
 		if err := b.checkRowOperator("=", left, rows[i]); err != nil {
-			return nil, At(err, e)
+			return nil, resolve.At(err, e)
 		}
 		args = append(args, r.Args...)
 	}
-	x, err := expr.NewRowIn(b.ctx, left, rows, e.Not)
-	return x, withErrorPosition(err, e, args)
+	x, err := expr.NewRowIn(b.Ctx, left, rows, e.Not)
+	return x, resolve.WithErrorPosition(err, e, args)
 }
 
 func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) {
@@ -253,10 +255,10 @@ func (b *ExprBinder) anyAll(e *ast.AnyAll, p *ClauseContext) (expr.Expr, error) 
 		if e.All {
 			kind = plan.AllSubquery
 		}
-		return b.subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
+		return b.Subqueries.anyQuery(kind, e.Op.Name, e.X, e.Query, e, p)
 	}
 	return b.bindWithArgs(e, p, []ast.Expr{e.X, e.Array}, func(x []expr.Expr) (expr.Expr, error) {
-		if result, err := b.subqueries.userAnyArray(e, x[0], x[1], p); result != nil || err != nil {
+		if result, err := b.Subqueries.userAnyArray(e, x[0], x[1], p); result != nil || err != nil {
 			return result, err
 		}
 		if isInequality(e.Op.Name) {
@@ -282,7 +284,7 @@ func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) 
 	for i, w := range e.Whens {
 		if operand != nil {
 			if whens[i].Cond, _, err = b.separateExpr(w.Cond, p); err == nil {
-				err = At(b.checkImpliedOperator("CASE", "=", operand, whens[i].Cond), e)
+				err = resolve.At(b.checkImpliedOperator("CASE", "=", operand, whens[i].Cond), e)
 			}
 		} else {
 			whens[i].Cond, err = b.Condition(w.Cond, "CASE/WHEN", p)
@@ -303,8 +305,8 @@ func (b *ExprBinder) caseExpr(e *ast.Case, p *ClauseContext) (expr.Expr, error) 
 		parts = append(parts, e.Else)
 		results, types = append(results, e.Else), append(types, otherwise.Type())
 	}
-	x, err := expr.NewCaseInterruptible(b.ctx, operand, whens, otherwise)
-	return x, withErrorPosition(withMismatchPosition(err, types, results), e, parts)
+	x, err := expr.NewCaseInterruptible(b.Ctx, operand, whens, otherwise)
+	return x, resolve.WithErrorPosition(resolve.WithMismatchPosition(err, types, results), e, parts)
 }
 
 // subscript binds x[i][j], or a slice.
@@ -314,7 +316,7 @@ func (b *ExprBinder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, e
 		return nil, err
 	}
 	slice := slices.ContainsFunc(e.Indexes, func(i ast.Index) bool { return i.Slice })
-	list, err := b.indexes(e.Indexes, slice, p)
+	list, err := b.Indexes(e.Indexes, slice, p)
 	if err != nil {
 		return nil, err
 	}
@@ -327,12 +329,12 @@ func (b *ExprBinder) subscript(e *ast.Subscript, p *ClauseContext) (expr.Expr, e
 	} else {
 		x, err = expr.NewSubscript(x, list...)
 	}
-	return x, withErrorPosition(err, e, parts)
+	return x, resolve.WithErrorPosition(err, e, parts)
 }
 
-// indexes binds array subscripts. It returns one index per dimension or, for a slice, two bounds per dimension,
+// Indexes binds array subscripts. It returns one index per dimension or, for a slice, two bounds per dimension,
 // with nil for an omitted bound. In a slice, [i] means [1:i].
-func (b *ExprBinder) indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr.Expr, error) {
+func (b *ExprBinder) Indexes(list []ast.Index, slice bool, p *ClauseContext) ([]expr.Expr, error) {
 	var parts []ast.Expr
 	for _, i := range list {
 		switch {

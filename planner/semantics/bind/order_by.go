@@ -6,14 +6,15 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // orderBy binds ORDER BY. A bare name refers to the output column of that name, if there is one. An integer literal
 // is the position of an output column. Anything else is an expression over the input columns.
-func (b *queryBinder) orderBy(list []ast.SortItem, sel *selectBuilder) error {
-	if len(list) > maxResultColumns {
-		return errTooManyColumns()
+func (b *QueryBinder) orderBy(list []ast.SortItem, sel *SelectBuilder) error {
+	if len(list) > MaxResultColumns {
+		return ErrTooManyColumns()
 	}
 	for _, o := range list {
 		if err := normalizeSortDirection(&o); err != nil {
@@ -45,15 +46,15 @@ func normalizeSortDirection(o *ast.SortItem) error {
 }
 
 // expr returns the expression that k sorts by.
-func (k *sortKey) expr(sel *selectBuilder) expr.Expr {
+func (k *sortKey) expr(sel *SelectBuilder) expr.Expr {
 	if k.item >= 0 {
-		return sel.items[k.item].x
+		return sel.Items[k.item].X
 	}
 	return k.x
 }
 
 // sortKey resolves an item of ORDER BY or DISTINCT ON.
-func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (sortKey, error) {
+func (b *QueryBinder) sortKey(e ast.Expr, clause string, sel *SelectBuilder) (sortKey, error) {
 	if err := b.budget.Interrupted(); err != nil {
 		return sortKey{}, err
 	}
@@ -63,7 +64,7 @@ func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (so
 			return sortKey{}, err
 		}
 		if i >= 0 {
-			b.names.bindings().noteOutput(e, i)
+			b.names.Bindings().noteOutput(e, i)
 			return sortItem(i, e, sel)
 		}
 	}
@@ -74,22 +75,22 @@ func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (so
 		}
 		return sortItem(i, e, sel)
 	}
-	if sel.isSetOperation {
-		if _, err := b.exprs.Expr(e, &ClauseContext{Name: clause, Scope: sel.from.scope}); err != nil {
+	if sel.IsSetOperation {
+		if _, err := b.exprs.Expr(e, &ClauseContext{Name: clause, Scope: sel.From.Scope}); err != nil {
 			return sortKey{}, err
 		}
 		return sortKey{}, pgerror.New(pgerror.FeatureNotSupported, "invalid UNION/INTERSECT/EXCEPT ORDER BY clause").
 			WithDetail("Only result column names can be used, not expressions or functions.").
-			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").At(startPosition(e))
+			WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.").At(resolve.StartPosition(e))
 	}
 	p := sel.clauseContext(clause)
-	p.series = sel.series
+	p.series = sel.Series
 	x, err := b.exprs.Expr(e, p)
 	if err != nil {
 		return sortKey{}, err
 	}
 	if x, err = expr.ResolveUnknown(x); err != nil {
-		return sortKey{}, At(err, e)
+		return sortKey{}, resolve.At(err, e)
 	}
 	k := sortKey{item: sel.find(x), at: e, collation: b.exprs.collations.last}
 	if k.item < 0 {
@@ -98,23 +99,23 @@ func (b *queryBinder) sortKey(e ast.Expr, clause string, sel *selectBuilder) (so
 	return k, nil
 }
 
-func sortItem(i int, e ast.Expr, sel *selectBuilder) (sortKey, error) {
-	x, err := expr.ResolveUnknown(sel.items[i].x)
+func sortItem(i int, e ast.Expr, sel *SelectBuilder) (sortKey, error) {
+	x, err := expr.ResolveUnknown(sel.Items[i].X)
 	if err != nil {
-		return sortKey{}, At(err, e)
+		return sortKey{}, resolve.At(err, e)
 	}
-	sel.items[i].x = x
-	return sortKey{item: i, at: e, collation: sel.items[i].collation}, nil
+	sel.Items[i].X = x
+	return sortKey{item: i, at: e, collation: sel.Items[i].collation}, nil
 }
 
 // byName returns the index of the output column that ref names, or -1 if there is none.
-func (sel *selectBuilder) byName(ref *ast.ColumnRef, clause string) (int, error) {
+func (sel *SelectBuilder) byName(ref *ast.ColumnRef, clause string) (int, error) {
 	found := -1
-	for i := range sel.items {
-		if sel.items[i].name != ref.Parts[0] {
+	for i := range sel.Items {
+		if sel.Items[i].Name != ref.Parts[0] {
 			continue
 		}
-		if found >= 0 && !expr.Same(sel.items[i].x, sel.items[found].x) {
+		if found >= 0 && !expr.Same(sel.Items[i].X, sel.Items[found].X) {
 			return -1, pgerror.New(pgerror.AmbiguousColumn, "%s %q is ambiguous", clause, ref.Parts[0]).At(ref.Position())
 		}
 		if found < 0 {
@@ -125,21 +126,21 @@ func (sel *selectBuilder) byName(ref *ast.ColumnRef, clause string) (int, error)
 }
 
 // byNumber returns the index of the output column at the 1-based position l.
-func (sel *selectBuilder) byNumber(l *ast.Literal, clause string) (int, error) {
+func (sel *SelectBuilder) byNumber(l *ast.Literal, clause string) (int, error) {
 	if l.Kind != ast.Integer {
 		return 0, pgerror.New(pgerror.SyntaxError, "non-integer constant in %s", clause).At(l.Position())
 	}
 	n, err := strconv.Atoi(l.Text)
-	if err != nil || n < 1 || n > len(sel.items) {
+	if err != nil || n < 1 || n > len(sel.Items) {
 		return 0, pgerror.New(pgerror.InvalidColumnReference, "%s position %s is not in select list", clause, l.Text).At(l.Position())
 	}
 	return n - 1, nil
 }
 
 // find returns the index of the output column that is equal to x, or -1 if there is none.
-func (sel *selectBuilder) find(x expr.Expr) int {
-	for i := range sel.items {
-		if expr.Same(sel.items[i].x, x) {
+func (sel *SelectBuilder) find(x expr.Expr) int {
+	for i := range sel.Items {
+		if expr.Same(sel.Items[i].X, x) {
 			return i
 		}
 	}
@@ -164,7 +165,7 @@ func checkComparable(t datum.Type, n ast.Node) error {
 }
 
 // distinctClause binds DISTINCT and DISTINCT ON.
-func (b *queryBinder) distinctClause(s *ast.Select, sel *selectBuilder) error {
+func (b *QueryBinder) distinctClause(s *ast.Select, sel *SelectBuilder) error {
 	if !s.Distinct {
 		return nil
 	}
@@ -172,26 +173,26 @@ func (b *queryBinder) distinctClause(s *ast.Select, sel *selectBuilder) error {
 	if len(s.DistinctOn) > 0 {
 		return b.distinctOn(s, sel)
 	}
-	for i := range sel.items {
+	for i := range sel.Items {
 		if _, err := sortItem(i, nil, sel); err != nil {
 			return err
 		}
-		if err := checkComparable(sel.items[i].x.Type(), sel.items[i].at); err != nil {
+		if err := checkComparable(sel.Items[i].X.Type(), sel.Items[i].at); err != nil {
 			return err
 		}
 	}
 	for _, k := range sel.order {
 		if k.item < 0 {
-			return pgerror.New(pgerror.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(startPosition(k.at))
+			return pgerror.New(pgerror.InvalidColumnReference, "for SELECT DISTINCT, ORDER BY expressions must appear in select list").At(resolve.StartPosition(k.at))
 		}
 	}
 	return nil
 }
 
 // distinctOn binds DISTINCT ON. Its expressions must match the leading ORDER BY expressions.
-func (b *queryBinder) distinctOn(s *ast.Select, sel *selectBuilder) error {
-	if len(s.DistinctOn) > maxResultColumns {
-		return errTooManyColumns()
+func (b *QueryBinder) distinctOn(s *ast.Select, sel *SelectBuilder) error {
+	if len(s.DistinctOn) > MaxResultColumns {
+		return ErrTooManyColumns()
 	}
 	var collations []*derivation
 	for _, e := range s.DistinctOn {

@@ -3,6 +3,7 @@ package bind
 import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 )
 
 // outerSort describes an ORDER BY that an enclosing query executes. It is needed if a sort key is computed from an
@@ -15,7 +16,7 @@ type outerSort struct {
 }
 
 // collateOrder makes ORDER BY compare sort keys for the strings whose collation does not order by bytes.
-func (b *queryBinder) collateOrder(sel *selectBuilder) error {
+func (b *QueryBinder) collateOrder(sel *SelectBuilder) error {
 	collations := &b.exprs.collations
 	keys, outside := make([]expr.Expr, len(sel.order)), false
 	for i := range sel.order {
@@ -23,7 +24,7 @@ func (b *queryBinder) collateOrder(sel *selectBuilder) error {
 		x := k.expr(sel)
 		key, err := collations.sortKey(k.collation, x)
 		if err != nil {
-			return At(err, k.at)
+			return resolve.At(err, k.at)
 		}
 		if key != x {
 			keys[i] = key
@@ -39,7 +40,7 @@ func (b *queryBinder) collateOrder(sel *selectBuilder) error {
 		}
 		k := &sel.order[i]
 		x := k.expr(sel)
-		b.exprs.subqueries.markRepeated(x)
+		b.exprs.Subqueries.MarkRepeated(x)
 		for n, on := range sel.distinctOn {
 			if expr.Same(on, x) {
 				sel.distinctOn[n] = key
@@ -50,9 +51,9 @@ func (b *queryBinder) collateOrder(sel *selectBuilder) error {
 	return nil
 }
 
-func (b *queryBinder) sortOutside(sel *selectBuilder) error {
-	s := &outerSort{base: b.optimizer.NewColumnIDs(len(sel.items) + len(sel.order))}
-	extra := len(sel.items)
+func (b *QueryBinder) sortOutside(sel *SelectBuilder) error {
+	s := &outerSort{base: b.optimizer.NewColumnIDs(len(sel.Items) + len(sel.order))}
+	extra := len(sel.Items)
 	for _, k := range sel.order {
 		x, at := k.expr(sel), k.item
 		if at < 0 {
@@ -60,7 +61,7 @@ func (b *queryBinder) sortOutside(sel *selectBuilder) error {
 		}
 		key, err := b.exprs.collations.sortKey(k.collation, expr.NewColumn(s.base+at, x.Type(), expr.ColumnLabel(x)))
 		if err != nil {
-			return At(err, k.at)
+			return resolve.At(err, k.at)
 		}
 		s.keys = append(s.keys, key)
 	}
@@ -69,16 +70,16 @@ func (b *queryBinder) sortOutside(sel *selectBuilder) error {
 }
 
 // toLogical converts sel to a query that sorts and limits the result of the rest of sel.
-func (s *outerSort) toLogical(sel *selectBuilder) *logical.Select {
+func (s *outerSort) toLogical(sel *SelectBuilder) *logical.Select {
 	inner, q := *sel, &logical.Select{Limit: sel.limit}
 	inner.outerSort, inner.order, inner.limit = nil, nil, nil
-	inner.items = inner.items[:len(inner.items):len(inner.items)]
-	for i, it := range sel.items {
-		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(s.base+i, it.x.Type(), it.name), Name: it.name})
+	inner.Items = inner.Items[:len(inner.Items):len(inner.Items)]
+	for i, it := range sel.Items {
+		q.Output = append(q.Output, logical.Column{Expr: expr.NewColumn(s.base+i, it.X.Type(), it.Name), Name: it.Name})
 	}
 	for i, k := range sel.order {
 		if k.item < 0 {
-			inner.items = append(inner.items, outputColumn{x: k.x, name: expr.ColumnLabel(k.x)})
+			inner.Items = append(inner.Items, OutputColumn{X: k.x, Name: expr.ColumnLabel(k.x)})
 		}
 		q.Order = append(q.Order, logical.SortKey{Column: -1, Expr: s.keys[i], Descending: k.descending, NullsFirst: k.nullsFirst})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -14,17 +15,17 @@ import (
 // the tables that it reads are subject to the privileges and row security policies of the executing role. Each use
 // of the condition gets its own subqueries, because the optimizer may turn them into joins.
 
-// policyExpr binds a row security condition over the rows of t. Names from the enclosing statement are not visible
+// PolicyExpr binds a row security condition over the rows of t. Names from the enclosing statement are not visible
 // in it.
-func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNames, literals *expr.LiteralParser) (expr.Expr, error) {
-	defer b.views.enterStoredText(n, literals)()
-	if n.recording { // the policy's creator needs no privileges on the tables that it reads
-		defer b.privileges.setAside()()
+func (b *RowSecurityBinder) PolicyExpr(e ast.Expr, t *catalog.Table, n *resolve.StoredNames, literals *expr.LiteralParser) (expr.Expr, error) {
+	defer b.views.EnterStoredText(n, literals)()
+	if n.Recording { // the policy's creator needs no privileges on the tables that it reads
+		defer b.privileges.SetAside()()
 	}
 	noParams := pgerror.New(pgerror.UndefinedParameter, "there is no parameter in a policy expression")
-	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: policyScope(t, n), NoParams: noParams})
+	x, err := b.exprs.Condition(e, "POLICY", &ClauseContext{Name: "policy expressions", Scope: b.policyScope(t, n), NoParams: noParams})
 	if err == nil {
-		b.folder.KeepsNames = n.recording
+		b.folder.KeepsNames = n.Recording
 		x, err = b.folder.Fold(x)
 	}
 	if err == nil {
@@ -36,38 +37,38 @@ func (b *rowSecurityBinder) policyExpr(e ast.Expr, t *catalog.Table, n *storedNa
 	if len(b.exprs.params.Types()) > 0 {
 		return nil, noParams
 	}
-	if n.recording {
-		n.noteColumns(b.privileges.required)
+	if n.Recording {
+		n.NoteColumns(b.privileges.Required)
 	}
 	return x, nil
 }
 
 // policyScope returns the row of t, under the names that it had when a condition was stored.
-func policyScope(t *catalog.Table, n *storedNames) *Scope {
+func (b *RowSecurityBinder) policyScope(t *catalog.Table, n *resolve.StoredNames) *Scope {
 	row := RowScope(t)
-	row.relations[0].currentColumns = slices.Clone(row.relations[0].columns)
-	n.restoreNames(row.relations[0], t, ast.TableName{Name: n.tables[0].Name})
-	n.bindings.noteRow(t, row.relations[0])
+	row.Relations[0].currentColumns = slices.Clone(row.Relations[0].Columns)
+	restoreNames(n, row.Relations[0], t, ast.TableName{Name: n.Tables[0].Name})
+	b.names.Recorded[n].noteRow(t, row.Relations[0])
 	return row
 }
 
-// conditionQuery returns a query whose only item is the given condition.
-func conditionQuery(condition string) string { return "SELECT (" + condition + "\n)" }
+// ConditionQuery returns a query whose only item is the given condition.
+func ConditionQuery(condition string) string { return "SELECT (" + condition + "\n)" }
 
 // policyCondition returns a stored row security condition as an expression over t's rows.
-func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredExpr) (expr.Expr, error) {
+func (b *RowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredExpr) (expr.Expr, error) {
 	switch {
 	case c.Names == nil:
-		if err := b.budget.reserveMemory(len(c.Expr) * encodedBytes); err != nil {
+		if err := b.budget.ReserveMemory(len(c.Expr) * resolve.EncodedBytes); err != nil {
 			return nil, err
 		}
-		return b.exprs.decodeStored(c.Expr)
+		return b.exprs.DecodeStored(c.Expr)
 	case slices.Contains(b.views.expanding, t):
 		return nil, pgerror.New(pgerror.InvalidObjectDefinition, "infinite recursion detected in policy for relation \"%s\"", t.Name)
 	case len(b.views.expanding) == maxExpansionDepth:
 		return nil, pgerror.New("54001", "row security policies are nested more than %d levels deep", maxExpansionDepth)
 	}
-	if err := b.budget.countView(); err != nil { // each level of nested policies can multiply the work
+	if err := b.budget.CountView(); err != nil { // each level of nested policies can multiply the work
 		return nil, err
 	}
 	b.views.expanding = append(b.views.expanding, t)
@@ -78,10 +79,10 @@ func (b *rowSecurityBinder) policyCondition(t *catalog.Table, c *catalog.StoredE
 			return nil, pgerror.New(pgerror.UndefinedTable, "a table or column used by a policy for relation \"%s\" no longer exists", t.Name)
 		}
 	}
-	stmt, err := b.views.parse(conditionQuery(c.Source().Query(b.config.Catalog)))
+	stmt, err := b.views.Parse(ConditionQuery(c.Source().Query(b.config.Catalog)))
 	if err != nil {
-		return nil, WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
-	x, err := b.policyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.names.namesOf(c.Source()), expr.NewLiteralParser(b.views.storedTextFormat()))
-	return x, WithoutPosition(err)
+	x, err := b.PolicyExpr(stmt.(*ast.Select).Items[0].Expr, t, b.names.NamesOf(c.Source()), expr.NewLiteralParser(b.views.storedTextFormat()))
+	return x, resolve.WithoutPosition(err)
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// queryLevel describes how a subquery is nested in its outer query.
-type queryLevel struct {
+// QueryLevel describes how a subquery is nested in its outer query.
+type QueryLevel struct {
 	outer    *ClauseContext   // the outer clause whose columns are visible, or nil
 	refs     *outerRefs       // the subquery's references to those columns
-	siblings []*scopeRelation // other items of the same FROM, which are not visible
-	barred   []*scopeRelation // items that LATERAL cannot reference because of the join type
+	Siblings []*ScopeRelation // other items of the same FROM, which are not visible
+	barred   []*ScopeRelation // items that LATERAL cannot reference because of the join type
 }
 
 // outerRefs holds a correlated subquery's references to outer queries. Each becomes a parameter whose value changes
@@ -36,7 +36,7 @@ type outerValue struct {
 }
 
 // uses returns the number of outer references bound so far at this level.
-func (l *queryLevel) uses() int {
+func (l *QueryLevel) uses() int {
 	if l == nil || l.refs == nil {
 		return 0
 	}
@@ -45,7 +45,7 @@ func (l *queryLevel) uses() int {
 
 // paramOwner returns the outerRefs of the nearest enclosing level that is not lateral. Queries with the same
 // paramOwner run together and share their parameters.
-func (l *queryLevel) paramOwner() *outerRefs {
+func (l *QueryLevel) paramOwner() *outerRefs {
 	for l != nil && l.refs != nil && l.refs.lateral {
 		l = l.outer.Scope.level
 	}
@@ -65,14 +65,14 @@ func (s *Scope) outer() *Scope {
 
 // findColumn resolves a column reference in s or, failing that, in the nearest enclosing scope that has a match.
 // A hidden column of ssmr matches only if no other column does.
-func (b *columnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
+func (b *ColumnBinder) findColumn(s *Scope, ref *ast.ColumnRef) (c ScopeColumn, in *Scope, err error) {
 	if c, in, err = b.findColumnOf(postgresColumns, s, ref); isUndefinedColumn(err) {
 		return b.findColumnOf(allColumns, s, ref)
 	}
 	return c, in, err
 }
 
-func (b *columnBinder) findColumnOf(set columnSet, s *Scope, ref *ast.ColumnRef) (c scopeColumn, in *Scope, err error) {
+func (b *ColumnBinder) findColumnOf(set columnSet, s *Scope, ref *ast.ColumnRef) (c ScopeColumn, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
 			continue
@@ -93,7 +93,7 @@ func (b *columnBinder) findColumnOf(set columnSet, s *Scope, ref *ast.ColumnRef)
 
 // correlate makes an outer query's expression x usable in a subquery, by replacing its columns with parameters. The
 // argument from is the scope whose columns x reads, and to is the subquery's scope, which is nested in it.
-func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
+func (b *ColumnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error) {
 	if from == to {
 		return x, nil
 	}
@@ -103,14 +103,14 @@ func (b *columnBinder) correlate(x expr.Expr, from, to *Scope) (expr.Expr, error
 	}
 	captured, err := b.capture(to.level.refs, x)
 	if err == nil {
-		b.noteDomain(captured, b.domains.of(x))
+		b.NoteDomain(captured, b.Domains.Of(x))
 	}
 	return captured, err
 }
 
 // capture rewrites x, an expression of the enclosing query, for use in a subquery. Each column or correlation
 // parameter in x becomes a parameter of the subquery, and is recorded in o.
-func (b *columnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
+func (b *ColumnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
 	// A column of a function in FROM is a field of its result. The subquery receives only that field, because GROUP BY
 	// may list it without the others.
 	if field, ok := x.(*expr.Field); ok {
@@ -137,7 +137,7 @@ func (b *columnBinder) capture(o *outerRefs, x expr.Expr) (expr.Expr, error) {
 	})
 }
 
-func (b *columnBinder) outerParam(o *outerRefs, value outerValue, x expr.Expr) expr.Expr {
+func (b *ColumnBinder) outerParam(o *outerRefs, value outerValue, x expr.Expr) expr.Expr {
 	if p := o.known[value]; p != nil {
 		return p
 	}
@@ -151,7 +151,7 @@ func (b *columnBinder) outerParam(o *outerRefs, value outerValue, x expr.Expr) e
 }
 
 // findRelation resolves a table qualifier in s or in an enclosing scope.
-func (b *columnBinder) findRelation(s *Scope, parts []string, at ast.Node) (r *scopeRelation, in *Scope, err error) {
+func (b *ColumnBinder) findRelation(s *Scope, parts []string, at ast.Node) (r *ScopeRelation, in *Scope, err error) {
 	for in = s; in != nil; in = in.outer() {
 		if in.skipped {
 			continue

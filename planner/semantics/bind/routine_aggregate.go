@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -20,12 +21,12 @@ func (b *ExprBinder) aggregateOrWindow(e *ast.Call, p *ClauseContext) (expr.Expr
 
 // aggregateMatches returns the user-defined aggregates that e may call.
 func (r *Resolver) aggregateMatches(e *ast.Call) []routineMatch {
-	return slices.DeleteFunc(r.routineMatches(r.config.withoutVoidParams(e), false), func(m routineMatch) bool { return !m.isAggregate() })
+	return slices.DeleteFunc(r.routineMatches(r.Config.withoutVoidParams(e), false), func(m routineMatch) bool { return !m.isAggregate() })
 }
 
 // resolveAggregate resolves a call among the built-in and the user-defined aggregates.
 func (b *ExprBinder) resolveAggregate(e *ast.Call, args []expr.Expr, order []expr.AggregateOrder, filter expr.Expr, p *ClauseContext) (*expr.Aggregate, error) {
-	matches := b.names.aggregateMatches(e)
+	matches := b.Names.aggregateMatches(e)
 	if len(matches) == 0 {
 		return newAggregate(e, args, order, filter)
 	}
@@ -41,7 +42,7 @@ func (b *ExprBinder) resolveAggregate(e *ast.Call, args []expr.Expr, order []exp
 		return nil, pgerror.New(pgerror.WrongObjectType, "%s(*) must be used to call a parameterless aggregate function", e.Name)
 	}
 	m := &matches[choice]
-	b.names.bindings().noteRoutine(e, m)
+	b.Names.Bindings().noteRoutine(e, m)
 	call, err := b.routineCall(m, args)
 	if err != nil {
 		return nil, err
@@ -60,7 +61,7 @@ func (b *ExprBinder) userAggregate(e *ast.Call, m *routineMatch, args []expr.Exp
 	for _, t := range r.InputTypes() {
 		declared = append(declared, t.Type)
 	}
-	types, err := expr.ActualTypes(typesOf(args), declared, []datum.Type{r.Aggregate.State.Type})
+	types, err := expr.ActualTypes(resolve.TypesOf(args), declared, []datum.Type{r.Aggregate.State.Type})
 	if err != nil {
 		return nil, err
 	}
@@ -72,11 +73,11 @@ func (b *ExprBinder) userAggregate(e *ast.Call, m *routineMatch, args []expr.Exp
 		}
 	}
 	step, final := []expr.Expr{state}, []expr.Expr{state}
-	known := &b.columns.domains
+	known := &b.Columns.Domains
 	for i, arg := range args {
 		input, extra := expr.NewColumn(1+i, arg.Type(), "input"), expr.NewConst(datum.Null, arg.Type())
-		b.columns.noteDomain(input, known.ofConverted(arg))
-		b.columns.noteDomain(extra, known.ofConverted(arg))
+		b.Columns.NoteDomain(input, known.OfConverted(arg))
+		b.Columns.NoteDomain(extra, known.OfConverted(arg))
 		step = append(step, input)
 		if r.Aggregate.FinalExtra {
 			final = append(final, extra)
@@ -85,13 +86,13 @@ func (b *ExprBinder) userAggregate(e *ast.Call, m *routineMatch, args []expr.Exp
 	// Assume that the state keeps its initial domain. If a step may lose it, bind the step again without the domain.
 	domain := b.stateDomain(r, args, def.Initial)
 	for {
-		b.columns.noteDomain(state, domain)
+		b.Columns.NoteDomain(state, domain)
 		if def.Step, def.Strict, err = b.supportCall(r.Aggregate.Transition, step); err != nil {
 			return nil, err
 		}
 		next := b.supportDomain(r.Aggregate.Transition, def.Step)
 		if def.Strict && def.Initial.IsNull() && len(args) > 0 { // the first input becomes the state
-			next = next.Or(known.ofConverted(args[0]))
+			next = next.Or(known.OfConverted(args[0]))
 		}
 		if domain.IsZero() || domain.Equal(next) {
 			break

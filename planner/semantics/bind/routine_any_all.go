@@ -11,17 +11,17 @@ import (
 
 // userAnyQuery binds left op ANY|ALL (q) if the operator is user-defined, and returns nil otherwise. q has one column,
 // and known holds its outer references.
-func (b *subqueryBinder) userAnyQuery(e *ast.AnyAll, left expr.Expr, q *logical.Select, known *outerRefs) (expr.Expr, error) {
+func (b *SubqueryBinder) userAnyQuery(e *ast.AnyAll, left expr.Expr, q *logical.Select, known *outerRefs) (expr.Expr, error) {
 	column := expr.NewColumn(0, q.Output[0].Expr.Type(), q.Output[0].Name)
-	d, types, err := b.exprs.chooseOperator(e.Op, []expr.Expr{left, column})
+	d, types, err := b.Exprs.chooseOperator(e.Op, []expr.Expr{left, column})
 	if d == nil || err != nil {
 		return nil, err
 	}
 	if left, err = expr.Coerce(left, types[0], expr.Implicit); err != nil {
 		return nil, err
 	}
-	operand := b.optimizer.NewOuterParam(left.Type())
-	test, err := b.exprs.operator(e.Op, []expr.Expr{operand, column})
+	operand := b.Optimizer.NewOuterParam(left.Type())
+	test, err := b.Exprs.operator(e.Op, []expr.Expr{operand, column})
 	if err != nil {
 		return nil, err
 	}
@@ -33,19 +33,19 @@ func (b *subqueryBinder) userAnyQuery(e *ast.AnyAll, left expr.Expr, q *logical.
 		kind = plan.AllSubquery
 	}
 	operands := &outerRefs{Outer: logical.Outer{Params: []*expr.Param{operand}, Args: []expr.Expr{left}}}
-	return b.subqueryExpr(logical.SubqueryExpr{Kind: kind, Query: q, Test: test}, datum.Bool, known, operands)
+	return b.SubqueryExpr(logical.SubqueryExpr{Kind: kind, Query: q, Test: test}, datum.Bool, known, operands)
 }
 
 // userAnyArray binds left op ANY|ALL (array) if the operator is user-defined, and returns nil otherwise. The comparison
 // becomes a subquery over the array's elements.
-func (b *subqueryBinder) userAnyArray(e *ast.AnyAll, left, array expr.Expr, p *ClauseContext) (expr.Expr, error) {
+func (b *SubqueryBinder) userAnyArray(e *ast.AnyAll, left, array expr.Expr, p *ClauseContext) (expr.Expr, error) {
 	element, isArray := array.Type().Elem()
 	if !isArray {
 		if element = array.Type(); element != datum.Unknown {
 			return nil, nil
 		}
 	}
-	d, types, err := b.exprs.chooseOperator(e.Op, []expr.Expr{left, expr.NewConst(datum.Null, element)})
+	d, types, err := b.Exprs.chooseOperator(e.Op, []expr.Expr{left, expr.NewConst(datum.Null, element)})
 	switch {
 	case d == nil || err != nil:
 		return nil, err
@@ -61,7 +61,7 @@ func (b *subqueryBinder) userAnyArray(e *ast.AnyAll, left, array expr.Expr, p *C
 			return nil, err
 		}
 	}
-	base, param := b.optimizer.NewColumnIDs(1), b.optimizer.NewOuterParam(array.Type())
+	base, param := b.Optimizer.NewColumnIDs(1), b.Optimizer.NewOuterParam(array.Type())
 	q := &logical.Select{
 		From:   &logical.ComputedRows{Base: base, Stage: &plan.Series{Kind: plan.Unnest, Args: []expr.Expr{param}, Type: element}},
 		Output: []logical.Column{{Expr: expr.NewColumn(base, element, "unnest"), Name: "unnest"}},
@@ -70,7 +70,7 @@ func (b *subqueryBinder) userAnyArray(e *ast.AnyAll, left, array expr.Expr, p *C
 	if x == nil || err != nil {
 		return nil, err
 	}
-	b.markRepeated(array)
+	b.MarkRepeated(array)
 	present, err := expr.NewIsNull(array, true)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -34,7 +35,7 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 		if err == nil {
 			b.noteBuiltinCall(e, x, p)
 		}
-		return x, withErrorPosition(err, e, e.Args)
+		return x, resolve.WithErrorPosition(err, e, e.Args)
 	case m == nil:
 		b.discardSubqueries(subqueries, p)
 		return nil, nil
@@ -47,35 +48,35 @@ func (b *ExprBinder) userCall(e *ast.Call, p *ClauseContext) (expr.Expr, error) 
 	case err != nil:
 		return nil, err
 	case !m.def.Routine.ReturnsSet:
-		b.settingCalls.note(e, call, p.Scope)
+		b.SettingCalls.note(e, call, p.Scope)
 		return b.inlineOrCall(m.def, call), nil
 	case p.series == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "set-returning functions are not allowed in %s", p.Name).At(e.Position())
 	}
-	if p.Scope != nil && len(p.Scope.relations) > 0 {
-		b.routines.AddRepeatedSet()
+	if p.Scope != nil && len(p.Scope.Relations) > 0 {
+		b.Routines.AddRepeatedSet()
 	}
-	b.settingCalls.note(e, call, p.Scope)
+	b.SettingCalls.note(e, call, p.Scope)
 	return p.series.add(b, []*plan.Series{b.routineSeries(call)}, e, p)
 }
 
 // contestedCall returns the routines that e may call. The second result is false if only built-in functions need to
 // be considered.
 func (b *ExprBinder) contestedCall(e *ast.Call) ([]routineMatch, bool) {
-	matches := b.names.routineMatches(e, false)
-	return matches, len(matches) > 0 || !builtinsAccept(e) && len(b.names.visibleOverloads(e.Schema, e.Name, catalog.RoutineNames)) > 0
+	matches := b.Names.routineMatches(e, false)
+	return matches, len(matches) > 0 || !builtinsAccept(e) && len(b.Names.VisibleOverloads(e.Schema, e.Name, catalog.RoutineNames)) > 0
 }
 
 // builtinsAccept reports whether a built-in function may accept the notation of e's arguments.
 func builtinsAccept(e *ast.Call) bool {
-	return isPositional(e) || functionParamNames[e.Name] != "" || e.Variadic && rewriteVariadic(e) != nil
+	return resolve.IsPositional(e) || functionParamNames[e.Name] != "" || e.Variadic && rewriteVariadic(e) != nil
 }
 
 // isPlainBuiltin reports whether e calls a built-in scalar function that needs no special treatment by the binder.
 func isPlainBuiltin(e *ast.Call, args []expr.Expr) bool {
-	_, err := expr.ResolveFunction(e.Name, typesOf(args))
-	return err == nil && isPositional(e) && e.Over == nil && rejectAggregateSyntax(e) == nil && (e.Schema == "" || e.Schema == "pg_catalog") &&
-		!expr.IsInternal(e.Name) && !expr.TakesSequence(e.Name) && !setReturning(e) && !isPopulateRecord(e) && e.Name != "pg_typeof"
+	_, err := expr.ResolveFunction(e.Name, resolve.TypesOf(args))
+	return err == nil && resolve.IsPositional(e) && e.Over == nil && rejectAggregateSyntax(e) == nil && (e.Schema == "" || e.Schema == "pg_catalog") &&
+		!expr.IsInternal(e.Name) && !expr.TakesSequence(e.Name) && !SetReturning(e) && !isPopulateRecord(e) && e.Name != "pg_typeof"
 }
 
 // discardSubqueries removes the subqueries of arguments that will be bound again. count is the number of subqueries
@@ -138,12 +139,12 @@ func (b *ExprBinder) functionCall(e *ast.Call, m *routineMatch, args []expr.Expr
 	if err := rejectAggregateSyntax(e); err != nil {
 		return nil, err
 	}
-	b.names.bindings().noteRoutine(e, m)
+	b.Names.Bindings().noteRoutine(e, m)
 	call, err := b.routineCall(m, args)
 	if err != nil {
-		return nil, withErrorPosition(err, e, e.Args)
+		return nil, resolve.WithErrorPosition(err, e, e.Args)
 	}
-	b.columns.domains.noteUserCall(e, b.resultDomain(r, call))
+	b.Columns.Domains.noteUserCall(e, b.resultDomain(r, call))
 	return call, nil
 }
 
@@ -158,7 +159,7 @@ func (b *ExprBinder) routineCall(m *routineMatch, args []expr.Expr) (*expr.Routi
 			call.Omitted = 0
 			continue
 		}
-		x, err := b.decodeStored(param.DefaultExpr)
+		x, err := b.DecodeStored(param.DefaultExpr)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +167,7 @@ func (b *ExprBinder) routineCall(m *routineMatch, args []expr.Expr) (*expr.Routi
 		call.Omitted++
 	}
 	actual := func(t datum.Type) (datum.Type, error) {
-		list, err := expr.ActualTypes(typesOf(args), declared, []datum.Type{t})
+		list, err := expr.ActualTypes(resolve.TypesOf(args), declared, []datum.Type{t})
 		if err != nil {
 			return t, err
 		}
@@ -224,13 +225,13 @@ func (b *ExprBinder) argument(values []expr.Expr, to catalog.TypeRef, collect bo
 		}
 	}
 	if x = values[0]; collect {
-		if x, err = expr.NewArrayOf(b.ctx, to.Type, values...); err != nil {
+		if x, err = expr.NewArrayOf(b.Ctx, to.Type, values...); err != nil {
 			return nil, err
 		}
-		b.columns.noteDomain(x, b.names.arrayDomain(commonDomain(values, b.columns.domains.ofConverted)))
+		b.Columns.NoteDomain(x, b.Names.ArrayDomain(CommonDomain(values, b.Columns.Domains.OfConverted)))
 	}
-	if d := b.config.Catalog.Definitions.Get(to.Domain); d != nil {
-		return b.applyDomainChecks(x, b.names.useDomain(d, to.DomainArray))
+	if d := b.Config.Catalog.Definitions.Get(to.Domain); d != nil {
+		return b.applyDomainChecks(x, b.Names.UseDomain(d, to.DomainArray))
 	}
 	return x, nil
 }
@@ -261,7 +262,7 @@ func (b *ExprBinder) recordType(row *datum.RowType) datum.Type {
 	for i, t := range row.Types {
 		fields[i] = expr.NewConst(datum.Null, t)
 	}
-	return b.rowTypes.register(row.Names, fields)
+	return b.RowTypes.register(row.Names, fields)
 }
 
 func volatilityOf(r *catalog.Routine) expr.Volatility {
@@ -277,21 +278,21 @@ func volatilityOf(r *catalog.Routine) expr.Volatility {
 // useRoutine makes the plan depend on a routine and require EXECUTE on it. As in PostgreSQL, the current role needs that
 // privilege even if a view makes the call.
 func (b *ExprBinder) useRoutine(d *catalog.Definition) {
-	if !slices.Contains(b.names.definitions, d.Ref()) {
-		b.names.dependOnDefinition(d)
+	if !slices.Contains(b.Names.Definitions, d.Ref()) {
+		b.Names.DependOnDefinition(d)
 	}
-	b.names.privileges.record(catalog.RequiredPrivilege{OID: d.OID, Class: catalog.RoutineClass, Rights: privilege.Execute})
+	b.Names.Privileges.Record(catalog.RequiredPrivilege{OID: d.OID, Class: catalog.RoutineClass, Rights: privilege.Execute})
 }
 
-// noteCall records that the plan runs a routine.
-func (b *ExprBinder) noteCall(v expr.Volatility) {
+// NoteCall records that the plan runs a routine.
+func (b *ExprBinder) NoteCall(v expr.Volatility) {
 	b.NoteRoutine(v)
-	b.callsVolatile = b.callsVolatile || v == expr.Volatile
+	b.CallsVolatile = b.CallsVolatile || v == expr.Volatile
 }
 
 // routineByOID returns a routine that a stored object refers to.
 func (b *ExprBinder) routineByOID(id object.OID) (*catalog.Definition, error) {
-	d := b.config.Catalog.Definitions.Get(id)
+	d := b.Config.Catalog.Definitions.Get(id)
 	if d == nil || d.Routine == nil {
 		return nil, pgerror.New(pgerror.UndefinedFunction, "function with OID %d does not exist", id)
 	}
@@ -310,10 +311,10 @@ type ProcedureCall struct {
 
 // ProcedureCall resolves the procedure of a CALL statement and binds its arguments.
 func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
-	if err := b.names.checkQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
+	if err := b.Names.CheckQualifier(e, e.Catalog, e.Schema, e.Name); err != nil {
 		return nil, err
 	}
-	e = b.config.withoutVoidParams(e)
+	e = b.Config.withoutVoidParams(e)
 	if err := checkArgumentList(e); err != nil {
 		return nil, err
 	}
@@ -322,7 +323,7 @@ func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
 	if err != nil {
 		return nil, err
 	}
-	matches := b.names.routineMatches(e, true)
+	matches := b.Names.routineMatches(e, true)
 	choice := b.chooseRoutine(e, args, matches, p)
 	switch {
 	case choice == expr.NoCandidate, choice == expr.AmbiguousCandidates:
@@ -333,7 +334,7 @@ func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
 	m := &matches[choice]
 	out := &ProcedureCall{Procedure: m.def}
 	if out.Call, err = b.routineCall(m, args); err != nil {
-		return nil, withErrorPosition(err, e, e.Args)
+		return nil, resolve.WithErrorPosition(err, e, e.Args)
 	}
 	for at, param := range m.params {
 		if !param.Mode.IsOutput() {
@@ -343,11 +344,11 @@ func (b *ExprBinder) ProcedureCall(e *ast.Call) (*ProcedureCall, error) {
 		if i := slices.Index(m.positions, at); i >= 0 {
 			written = e.Args[i]
 			if _, err := expr.Coerce(args[i], out.Call.Columns.Types[len(out.Outputs)], expr.Implicit); err != nil { // infers the type of a parameter
-				return nil, withErrorPosition(err, e, e.Args)
+				return nil, resolve.WithErrorPosition(err, e, e.Args)
 			}
 		}
 		out.Outputs = append(out.Outputs, written)
 	}
-	b.noteCall(expr.Volatile)
+	b.NoteCall(expr.Volatile)
 	return out, nil
 }

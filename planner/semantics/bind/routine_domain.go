@@ -11,13 +11,13 @@ import (
 // passesDomains reports whether a call of d may have expr.RoutineCall.Domains. A SECURITY DEFINER routine gets none, because it
 // would run the functions of the caller's domains as its owner.
 func (b *ExprBinder) passesDomains(d *catalog.Definition) bool {
-	mayBeStored := b.inliner == nil
-	return !mayBeStored && !d.Routine.SecurityDefiner && !b.mayMatchIndex(d) && b.config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+	mayBeStored := b.Inliner == nil
+	return !mayBeStored && !d.Routine.SecurityDefiner && !b.mayMatchIndex(d) && b.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
 }
 
 // domainsOfCall returns the domains that the inputs give to the polymorphic and record types of a routine.
 func (b *ExprBinder) domainsOfCall(d *catalog.Definition, inputs []expr.Expr) (c checked.Call) {
-	if b.columns.domains.byExpr == nil || !b.passesDomains(d) {
+	if b.Columns.Domains.byExpr == nil || !b.passesDomains(d) {
 		return c
 	}
 	r, input := d.Routine, 0
@@ -25,7 +25,7 @@ func (b *ExprBinder) domainsOfCall(d *catalog.Definition, inputs []expr.Expr) (c
 		domain := b.polymorphicDomain(r, inputs, arg.Type.Type)
 		if arg.Mode.IsInput() {
 			if x := inputs[input]; x.Type().Is(datum.Record) {
-				domain.Fields = b.columns.domains.of(x).Fields
+				domain.Fields = b.Columns.Domains.Of(x).Fields
 			}
 			input++
 		}
@@ -46,7 +46,7 @@ func (b *ExprBinder) polymorphicDomain(r *catalog.Routine, inputs []expr.Expr, t
 		if catalog.PolymorphicFamily(declared.Type) != catalog.PolymorphicFamily(t) {
 			continue
 		}
-		d := b.columns.domains.ofConverted(inputs[i])
+		d := b.Columns.Domains.OfConverted(inputs[i])
 		if isArray(declared.Type) {
 			d = d.Element()
 		} else if catalog.IsPolymorphicRange(declared.Type) { // a subtype is never a domain
@@ -54,16 +54,16 @@ func (b *ExprBinder) polymorphicDomain(r *catalog.Routine, inputs []expr.Expr, t
 		}
 		elements = append(elements, d)
 	}
-	d := commonDomain(elements, checked.Domain.WithoutFields)
+	d := CommonDomain(elements, checked.Domain.WithoutFields)
 	if isArray(t) {
-		return b.names.arrayDomain(d)
+		return b.Names.ArrayDomain(d)
 	}
 	return d
 }
 
 // resultDomain returns the domain of the result of a call of the function r.
 func (b *ExprBinder) resultDomain(r *catalog.Routine, call *expr.RoutineCall) checked.Domain {
-	return b.names.followed(checked.DecodeCall(call.Domains).Result(r))
+	return b.Names.followed(checked.DecodeCall(call.Domains).Result(r))
 }
 
 // supportDomain returns the domain of an expression that supportCall has built.
@@ -72,7 +72,7 @@ func (b *ExprBinder) supportDomain(ref catalog.FunctionRef, x expr.Expr) checked
 		return b.combinedArrayDomain(call)
 	}
 	if call, ok := x.(*expr.RoutineCall); ok && call.OID == uint32(ref.OID) {
-		return b.resultDomain(b.config.Catalog.Definitions.Get(ref.OID).Routine, call)
+		return b.resultDomain(b.Config.Catalog.Definitions.Get(ref.OID).Routine, call)
 	}
 	return checked.Domain{}
 }
@@ -81,7 +81,7 @@ func (b *ExprBinder) supportDomain(ref catalog.FunctionRef, x expr.Expr) checked
 func (b *ExprBinder) stateDomain(r *catalog.Routine, inputs []expr.Expr, initial datum.Datum) checked.Domain {
 	d := b.polymorphicDomain(r, inputs, r.Aggregate.State.Type)
 	if d.IsZero() {
-		d = b.names.followed(checked.OfType(r.Aggregate.State))
+		d = b.Names.followed(checked.OfType(r.Aggregate.State))
 	}
 	if initial.IsNull() || d.Array && len(initial.Array().Elems) == 0 {
 		return d

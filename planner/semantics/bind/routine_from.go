@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -23,16 +24,16 @@ type routineRows struct {
 
 // routineSeries returns the stage that produces the values of a set-returning function.
 func (b *ExprBinder) routineSeries(call *expr.RoutineCall) *plan.Series {
-	b.noteCall(call.Volatility)
+	b.NoteCall(call.Volatility)
 	if slices.ContainsFunc(call.Args, expr.DiffersByRow) {
-		b.routines.AddRepeatedSet()
+		b.Routines.AddRepeatedSet()
 	}
 	return &plan.Series{Kind: plan.RoutineSet, Routine: call, Args: slices.Clone(call.Args), Type: call.Typ}
 }
 
-// mayReturnSet reports whether e may call a user-defined set-returning function.
-func (r *Resolver) mayReturnSet(e *ast.Call) bool {
-	return slices.ContainsFunc(r.routineMatches(r.config.withoutVoidParams(e), false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
+// MayReturnSet reports whether e may call a user-defined set-returning function.
+func (r *Resolver) MayReturnSet(e *ast.Call) bool {
+	return slices.ContainsFunc(r.routineMatches(r.Config.withoutVoidParams(e), false), func(m routineMatch) bool { return m.def.Routine.ReturnsSet })
 }
 
 // routineInFrom binds a function in FROM. It returns nil if the function is not user-defined. alone is true if
@@ -52,7 +53,7 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 		return nil, err
 	}
 	if m == nil || m.isAggregate() {
-		if _, err := expr.ResolveFunction(e.Name, typesOf(args)); m == nil && err != nil && !setReturning(e) && fn.ColumnDefs != nil {
+		if _, err := expr.ResolveFunction(e.Name, resolve.TypesOf(args)); m == nil && err != nil && !SetReturning(e) && fn.ColumnDefs != nil {
 			return nil, unresolvedCallError("function", e, args, expr.NoCandidate)
 		}
 		b.discardSubqueries(subqueries, p)
@@ -62,18 +63,18 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 	if err != nil {
 		return nil, err
 	}
-	b.settingCalls.note(e, call, p.Scope)
+	b.SettingCalls.note(e, call, p.Scope)
 	rows := &routineRows{}
 	if rows.fields, err = b.resultFields(fn, m.def, call); err != nil {
 		return nil, err
 	}
 	r := m.def.Routine
-	b.columns.domains.noteUserCall(e, b.resultDomain(r, call))
+	b.Columns.Domains.noteUserCall(e, b.resultDomain(r, call))
 	if i := slices.IndexFunc(r.Args, func(a catalog.RoutineArg) bool { return a.Mode.IsOutput() }); i >= 0 {
 		rows.output = r.Args[i].Name
 	}
 	if r.ReturnsSet && alone {
-		if rows.inlined, err = b.subqueries.queries.inlineQuery(m.def, call, rows.fields); err != nil {
+		if rows.inlined, err = b.Subqueries.queries.inlineQuery(m.def, call, rows.fields); err != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +92,7 @@ func (b *ExprBinder) routineInFrom(fn *ast.TableFunc, p *ClauseContext, alone bo
 // resultFields returns the fields of the rows that a function in FROM returns, or nil for a scalar result. If they come
 // from a column definition list, it stores them in call.
 func (b *ExprBinder) resultFields(fn *ast.TableFunc, d *catalog.Definition, call *expr.RoutineCall) (*datum.RowType, error) {
-	known := b.rowTypes.fields(call.Typ)
+	known := b.RowTypes.Fields(call.Typ)
 	anonymous := known == nil && call.Typ.Is(datum.Record)
 	switch {
 	case fn.ColumnDefs == nil && anonymous:
@@ -108,7 +109,7 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, d *catalog.Definition, call
 	row := &datum.RowType{}
 	domains := checked.DecodeCall(call.Domains)
 	for i, def := range fn.ColumnDefs {
-		t, domain, err := b.names.TypeOrDomain(def.Type)
+		t, domain, err := b.Names.TypeOrDomain(def.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -128,25 +129,25 @@ func (b *ExprBinder) resultFields(fn *ast.TableFunc, d *catalog.Definition, call
 
 // columns returns the columns that the function adds to its relation. value is the output column of its series, or
 // the first column of its inlined query.
-func (r *routineRows) columns(value *expr.Column) ([]scopeColumn, error) {
+func (r *routineRows) columns(value *expr.Column) ([]ScopeColumn, error) {
 	if r.fields == nil {
-		c := scopeColumn{name: value.Name, typ: value.Typ, index: value.Index}
+		c := ScopeColumn{Name: value.Name, Typ: value.Typ, Index: value.Index}
 		if r.output != "" {
-			c.name = r.output
+			c.Name = r.output
 		}
-		return []scopeColumn{c}, nil
+		return []ScopeColumn{c}, nil
 	}
-	columns := make([]scopeColumn, len(r.fields.Names))
+	columns := make([]ScopeColumn, len(r.fields.Names))
 	for i, name := range r.fields.Names {
 		if r.inlined != nil {
-			columns[i] = scopeColumn{name: name, typ: r.fields.Types[i], index: value.Index + i}
+			columns[i] = ScopeColumn{Name: name, Typ: r.fields.Types[i], Index: value.Index + i}
 			continue
 		}
 		x, err := expr.NewField(value, i, name, r.fields.Types[i])
 		if err != nil {
 			return nil, err
 		}
-		columns[i] = scopeColumn{name: name, typ: r.fields.Types[i], x: x}
+		columns[i] = ScopeColumn{Name: name, Typ: r.fields.Types[i], X: x}
 	}
 	return columns, nil
 }

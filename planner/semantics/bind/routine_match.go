@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -78,7 +79,7 @@ func (r *Resolver) routineMatches(e *ast.Call, withOutputs bool) (list []routine
 	if e.Special || e.WithinGroup {
 		return nil
 	}
-	for _, d := range r.visibleOverloads(e.Schema, e.Name, catalog.RoutineNames) {
+	for _, d := range r.VisibleOverloads(e.Schema, e.Name, catalog.RoutineNames) {
 		if m, ok := matchRoutine(d, e, withOutputs); ok {
 			list = append(list, m)
 		}
@@ -86,123 +87,26 @@ func (r *Resolver) routineMatches(e *ast.Call, withOutputs bool) (list []routine
 	return list
 }
 
-// visibleOverloads returns the user-defined routines or operators that a name may refer to.
-func (r *Resolver) visibleOverloads(schema, name string, space catalog.NameKind) (list []*catalog.Definition) {
-	if r.stored != nil && !r.stored.recording {
-		return r.storedOverloads(schema, name, space)
-	}
-	if schema != "" {
-		in := r.SchemaNamed(schema)
-		if in == nil {
-			return nil
-		}
-		if list = r.Overloads(catalog.QualifiedName{Schema: in.ID, Name: name, Space: space}); len(list) > 0 {
-			r.LookupSchema(schema)
-			r.schemas = append(r.schemas, catalog.SchemaRef{ID: in.ID, Version: in.Version})
-		}
-		return list
-	}
-	if r.qualifiedOnly {
-		return nil
-	}
-	temp := r.config.Catalog.Schema(r.config.TempSchema)
-	for _, id := range r.SearchPath() {
-		if temp == nil || id != temp.ID { // as in PostgreSQL, so that a temporary function cannot capture a call
-			list = append(list, r.Overloads(catalog.QualifiedName{Schema: id, Name: name, Space: space})...)
-		}
-	}
-	return list
-}
-
-// RequireQualifiedOverloads makes unqualified names refer only to built-in functions and operators, until the returned
-// function is called. It is for text that was printed from a bound expression.
-func (r *Resolver) RequireQualifiedOverloads() (restore func()) {
-	before := r.qualifiedOnly
-	r.qualifiedOnly = true
-	return func() { r.qualifiedOnly = before }
-}
-
-// storedOverloads is the variant of visibleOverloads for a view or a row security policy. Only the routines and operators
-// that its text referred to when it was stored are visible, so a new overload cannot change its meaning. Their names
-// are always qualified in such a text.
-func (r *Resolver) storedOverloads(schema, name string, space catalog.NameKind) (list []*catalog.Definition) {
-	for _, use := range r.stored.uses {
-		d := r.config.Catalog.Definitions.Get(use.Routine)
-		if d == nil || d.Class.Space() != space || d.SQLName() != name || slices.Contains(list, d) {
-			continue
-		}
-		if schema == r.SchemaName(d.Schema) {
-			r.dependOnDefinition(d)
-			list = append(list, d)
-		}
-	}
-	return list
-}
-
-// The rank of a candidate (see expr.UserCandidate) is determined first by the position of its schema in the search path,
-// then by the number of arguments that do not have the declared domain, and then by whether it is variadic. Within its
-// schema, an extension's function ranks after the routines that may replace it, and before all others.
-const (
-	variadicRank  = 1
-	domainRank    = 2
-	extensionRank = domainRank * (expr.MaxArgs + 1)
-	hiddenRank    = extensionRank + 1
-	schemaRank    = hiddenRank + extensionRank
-)
-
-func (r *Resolver) rankOfSchema(id object.OID) int {
-	return schemaRank * max(slices.Index(r.SearchPath(), id), 0)
-}
-
-// builtinRank returns the rank of the built-in functions that e may call.
-func (r *Resolver) builtinRank(e *ast.Call) int {
-	switch {
-	case !isPositional(e) || expr.IsInternal(e.Name) || !r.hasFunction(e):
-		return expr.NoBuiltins
-	case bundled.OfFunction(e.Name) != "":
-		return r.rankOfExtension(e)
-	}
-	return r.rankOfSchema(catalog.CatalogSchema)
-}
-
-// rankOfExtension returns the rank of the extension's functions that e may call.
-func (r *Resolver) rankOfExtension(e *ast.Call) int {
-	last := schemaRank * len(r.SearchPath())
-	if r.stored != nil && !r.stored.recording { // the routines that stored text names may be older than the extension
-		return last
-	}
-	rank := last
-	if schema, ok := r.ExtensionSchemaOf(e.Name); ok && (e.Schema != "" || slices.Contains(r.SearchPath(), schema)) {
-		rank = r.rankOfSchema(schema) + extensionRank
-	}
-	if e.Name == "gen_random_uuid" && e.Schema == "" { // also exists in pg_catalog
-		rank = min(rank, r.rankOfSchema(catalog.CatalogSchema))
-	}
-	return rank
-}
-
-func isPositional(e *ast.Call) bool { return e.ArgNames == nil && !e.Variadic }
-
 // chooseRoutine resolves a call among matches and the built-in functions. It returns an index into matches, or one
 // of expr.BuiltinCandidate, expr.NoCandidate and expr.AmbiguousCandidates.
 func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []routineMatch, p *ClauseContext) int {
 	candidates := make([]expr.UserCandidate, len(matches))
 	for i := range matches {
 		m, c := &matches[i], &candidates[i]
-		c.Args, c.Rank = m.declaredTypes(), b.names.rankOfSchema(m.def.Schema)
-		if bundled.OfFunction(e.Name) != "" && !b.names.MayReplaceExtensionFunction(m.def) {
-			c.Rank += hiddenRank
+		c.Args, c.Rank = m.declaredTypes(), b.Names.RankOfSchema(m.def.Schema)
+		if bundled.OfFunction(e.Name) != "" && !b.Names.MayReplaceExtensionFunction(m.def) {
+			c.Rank += resolve.HiddenRank
 		}
 		if m.collects {
-			c.Rank += variadicRank
+			c.Rank += resolve.VariadicRank
 		}
 		for n, at := range m.positions {
 			if len(matches) > 1 && !b.hasDomain(e.Args[n], m.params[at].Type.Domain, p) {
-				c.Rank += domainRank
+				c.Rank += resolve.DomainRank
 			}
 		}
 	}
-	types, rank := typesOf(args), b.names.builtinRank(e)
+	types, rank := resolve.TypesOf(args), b.Names.BuiltinRank(e)
 	isExact := func(c expr.UserCandidate) bool { return slices.EqualFunc(types, c.Args, datum.Type.Is) }
 	if rank != expr.NoBuiltins && expr.IsCastSyntax(e.Name, types) && !slices.ContainsFunc(candidates, isExact) {
 		return expr.BuiltinCandidate
@@ -214,7 +118,7 @@ func (b *ExprBinder) chooseRoutine(e *ast.Call, args []expr.Expr, matches []rout
 
 	// ChooseFunction knows neither the set-returning functions nor the functions that implement casts.
 	exact := isExact(candidates[choice])
-	if !exact && setReturning(e) && isPositional(e) {
+	if !exact && SetReturning(e) && resolve.IsPositional(e) {
 		return expr.BuiltinCandidate
 	}
 	builtinIsExact := rank != expr.NoBuiltins && (hasSeriesSignature(e.Name, types) || expr.IsCastFunction(e.Name, types))

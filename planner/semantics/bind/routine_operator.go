@@ -7,16 +7,17 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// builtinOperator names an operator in a syntax tree that the binder builds. An unqualified name would let any role that
+// BuiltinOperator names an operator in a syntax tree that the binder builds. An unqualified name would let any role that
 // can create objects in the search path change the meaning of the tree.
-func builtinOperator(name string) ast.Operator { return ast.Operator{Schema: "pg_catalog", Name: name} }
+func BuiltinOperator(name string) ast.Operator { return ast.Operator{Schema: "pg_catalog", Name: name} }
 
 // userOperators returns the user-defined operators that op may refer to.
 func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {
-	return r.visibleOverloads(op.Schema, op.Name, catalog.OperatorNames)
+	return r.VisibleOverloads(op.Schema, op.Name, catalog.OperatorNames)
 }
 
 // chooseOperator resolves an operator for one or two operands. It returns the user-defined operator and the types to
@@ -24,7 +25,7 @@ func (r *Resolver) userOperators(op ast.Operator) []*catalog.Definition {
 func (b *ExprBinder) chooseOperator(op ast.Operator, args []expr.Expr) (*catalog.Definition, []datum.Type, error) {
 	var defs []*catalog.Definition
 	var candidates []expr.UserCandidate
-	for _, d := range b.names.userOperators(op) {
+	for _, d := range b.Names.userOperators(op) {
 		types := slices.DeleteFunc([]datum.Type{d.Operator.Left.Type, d.Operator.Right.Type}, func(t datum.Type) bool { return t.OID == 0 })
 		if len(types) == len(args) {
 			defs, candidates = append(defs, d), append(candidates, expr.UserCandidate{Args: types, Rank: b.operatorRank(d)})
@@ -32,11 +33,11 @@ func (b *ExprBinder) chooseOperator(op ast.Operator, args []expr.Expr) (*catalog
 	}
 	choice := expr.BuiltinCandidate
 	if len(defs) > 0 {
-		rank := b.names.rankOfSchema(catalog.CatalogSchema)
-		if op.Schema != "" && !b.names.hasOperators(op.Schema) {
+		rank := b.Names.RankOfSchema(catalog.CatalogSchema)
+		if op.Schema != "" && !b.Names.HasOperators(op.Schema) {
 			rank = expr.NoBuiltins
 		}
-		if choice = expr.ChooseOperator(op.Name, typesOf(args), candidates, rank); choice == expr.NoCandidate && rank == expr.NoBuiltins {
+		if choice = expr.ChooseOperator(op.Name, resolve.TypesOf(args), candidates, rank); choice == expr.NoCandidate && rank == expr.NoBuiltins {
 			return nil, nil, pgerror.New(pgerror.UndefinedFunction, "operator does not exist: %s", operatorSignature(op, args)).
 				WithHint("No operator matches the given name and argument types. You might need to add explicit type casts.")
 		}
@@ -49,7 +50,7 @@ func (b *ExprBinder) chooseOperator(op ast.Operator, args []expr.Expr) (*catalog
 		return nil, nil, nil
 	}
 	declared := candidates[choice].Args
-	types, err := expr.ActualTypes(typesOf(args), declared, declared)
+	types, err := expr.ActualTypes(resolve.TypesOf(args), declared, declared)
 	return defs[choice], types, err
 }
 
@@ -76,7 +77,7 @@ func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, err
 	if err != nil {
 		return nil, err
 	}
-	b.names.bindings().noteOperator(op, d)
+	b.Names.Bindings().noteOperator(op, d)
 	x, _, err := b.supportCall(d.Operator.Function, args)
 	return x, err
 }
@@ -84,7 +85,7 @@ func (b *ExprBinder) operator(op ast.Operator, args []expr.Expr) (expr.Expr, err
 // checkImpliedOperator fails if a construct that compares x with each of the others would need a user-defined operator to do so.
 func (b *ExprBinder) checkImpliedOperator(construct, name string, x expr.Expr, others ...expr.Expr) error {
 	op := ast.Operator{Name: name}
-	if stored := b.names.stored; stored != nil && !stored.recording || len(b.names.userOperators(op)) == 0 {
+	if stored := b.Names.Stored; stored != nil && !stored.Recording || len(b.Names.userOperators(op)) == 0 {
 		return nil
 	}
 	for _, other := range others {
@@ -116,10 +117,10 @@ func (b *ExprBinder) implyingEquality(construct string, build func([]expr.Expr) 
 // operatorRank returns the rank of a user-defined operator. In stored text it hides a built-in operator only if it did so
 // when the text was stored, which is never the case with the usual search path.
 func (b *ExprBinder) operatorRank(d *catalog.Definition) int {
-	if b.names.stored != nil {
-		return schemaRank*len(b.names.SearchPath()) + b.names.rankOfSchema(d.Schema)
+	if b.Names.Stored != nil {
+		return resolve.SchemaRank*len(b.Names.SearchPath()) + b.Names.RankOfSchema(d.Schema)
 	}
-	return b.names.rankOfSchema(d.Schema)
+	return b.Names.RankOfSchema(d.Schema)
 }
 
 func operatorSignature(op ast.Operator, args []expr.Expr) string {

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -20,7 +21,7 @@ var lockClauseNames = map[ast.LockStrength]string{
 }
 
 // checkLockingAllowed rejects a locking clause if the result rows do not correspond to individual table rows.
-func checkLockingAllowed(s *ast.Select, sel *selectBuilder) error {
+func checkLockingAllowed(s *ast.Select, sel *SelectBuilder) error {
 	if len(s.Locking) == 0 {
 		return nil
 	}
@@ -38,11 +39,11 @@ func checkLockingAllowed(s *ast.Select, sel *selectBuilder) error {
 		what = "GROUP BY clause"
 	case s.Having != nil:
 		what = "HAVING clause"
-	case len(sel.aggregates.calls) > 0:
+	case len(sel.Aggregates.Calls) > 0:
 		what = "aggregate functions"
-	case len(sel.windows.calls) > 0:
+	case len(sel.Windows.Calls) > 0:
 		what = "window functions"
-	case sel.series != nil:
+	case sel.Series != nil:
 		what = "set-returning functions in the target list"
 	default:
 		return nil
@@ -52,7 +53,7 @@ func checkLockingAllowed(s *ast.Select, sel *selectBuilder) error {
 
 // locking binds FOR UPDATE, FOR SHARE and similar clauses by setting each table's lock mode. If several clauses
 // cover a table, the strongest mode wins, and NOWAIT takes precedence over SKIP LOCKED.
-func (b *queryBinder) locking(list []ast.Locking, from *fromClause) error {
+func (b *QueryBinder) locking(list []ast.Locking, from *FromClause) error {
 	for i := range list {
 		l := &list[i]
 		tables, err := b.lockedTables(l, from)
@@ -75,33 +76,33 @@ func (b *queryBinder) locking(list []ast.Locking, from *fromClause) error {
 
 // requireLockPrivilege records the UPDATE privilege needed to lock t's rows, and applies t's row security policies
 // for UPDATE.
-func (b *queryBinder) requireLockPrivilege(t *logical.Table) error {
+func (b *QueryBinder) requireLockPrivilege(t *logical.Table) error {
 	if t.Table.View != nil {
 		return pgerror.New(pgerror.WrongObjectType, "cannot lock rows in materialized view \"%s\"", t.Table.Name)
 	}
-	defer b.privileges.actAsOwner(b.tableOwnerViews[t])()
-	b.names.requireLock(t.Table, lockmode.RowShare)
+	defer b.privileges.ActAsOwner(b.tableOwnerViews[t])()
+	b.names.RequireLock(t.Table, lockmode.RowShare)
 	b.privileges.RequireTable(t.Table.OID, privilege.Update)
 	return b.secure(t, catalog.UpdateRows, catalog.SelectRows)
 }
 
 // lockedTables returns the tables that a locking clause covers: those in its OF list, or else all tables in FROM.
-func (b *queryBinder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical.Table, error) {
+func (b *QueryBinder) lockedTables(l *ast.Locking, from *FromClause) ([]*logical.Table, error) {
 	words := lockClauseNames[l.Strength]
 	if len(l.Of) == 0 {
-		tables, err := b.lockableTables(from.rows, words, false)
-		return tables, At(err, l)
+		tables, err := b.lockableTables(from.Rows, words, false)
+		return tables, resolve.At(err, l)
 	}
 	var tables []*logical.Table
 	for _, name := range l.Of {
 		if name.Schema != "" || name.Catalog != "" {
 			return nil, pgerror.New(pgerror.SyntaxError, "%s must specify unqualified relation names", words).At(name.Position())
 		}
-		i := slices.IndexFunc(from.scope.relations, func(r *scopeRelation) bool { return r.name == name.Name })
+		i := slices.IndexFunc(from.Scope.Relations, func(r *ScopeRelation) bool { return r.Name == name.Name })
 		if i < 0 {
 			return nil, pgerror.New(pgerror.UndefinedTable, "relation \"%s\" in %s clause not found in FROM clause", name.Name, words).At(name.Position())
 		}
-		t, err := b.lockableTables(from.scope.relations[i].rows, words, true)
+		t, err := b.lockableTables(from.Scope.Relations[i].Rows, words, true)
 		if err != nil {
 			return nil, pgerror.As(err).At(name.Position())
 		}
@@ -113,7 +114,7 @@ func (b *queryBinder) lockedTables(l *ast.Locking, from *fromClause) ([]*logical
 // lockableTables returns the base tables that r's rows come from. It also records the privilege that locking
 // requires on each view that the rows pass through. The named argument is true if r appears in the locking clause's
 // OF list; lockableTables then fails if r cannot be locked.
-func (b *queryBinder) lockableTables(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
+func (b *QueryBinder) lockableTables(r logical.Relation, words string, named bool) ([]*logical.Table, error) {
 	what := ""
 	switch r := r.(type) {
 	case *logical.Table:
@@ -127,7 +128,7 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 		return append(left, right...), err
 	case *logical.Subquery:
 		if x := b.expansionOf(r); x != nil {
-			return []*logical.Table{x.named}, nil
+			return []*logical.Table{x.Named}, nil
 		}
 		if slices.Contains(b.inlinedCalls, r) {
 			what = "a function"
@@ -137,8 +138,8 @@ func (b *queryBinder) lockableTables(r logical.Relation, words string, named boo
 			return nil, pgerror.New(pgerror.FeatureNotSupported, "%s is not allowed with GROUP BY or DISTINCT clause", words)
 		}
 		if need, isView := b.viewLocks[r]; isView {
-			b.privileges.record(need)
-			b.names.requireLock(b.config.Catalog.TableByOID(need.OID), lockmode.RowShare)
+			b.privileges.Record(need)
+			b.names.RequireLock(b.config.Catalog.TableByOID(need.OID), lockmode.RowShare)
 		}
 		return b.lockableTables(r.Query.From, words, false)
 	case *logical.SetOperation:

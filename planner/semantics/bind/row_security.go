@@ -13,26 +13,27 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/transform"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 )
 
-// rowSecurityBinder applies row security policies to a statement.
+// RowSecurityBinder applies row security policies to a statement.
 //
-// Row-level security is applied wherever a statement references a table. visibilityCondition returns the filter on
+// Row-level security is applied wherever a statement references a table. VisibilityCondition returns the filter on
 // existing rows, which is evaluated before any condition that the client wrote. writeChecks returns the checks on
 // the rows that the statement writes. The choice of policies follows PostgreSQL (rewrite/rowsecurity.c).
-type rowSecurityBinder struct {
+type RowSecurityBinder struct {
 	config     *Config
-	budget     *Budget
+	budget     *resolve.Budget
 	names      *Resolver
-	privileges *Privileges
+	privileges *resolve.Privileges
 	exprs      *ExprBinder
-	views      *viewBinder
+	views      *ViewBinder
 	folder     *expr.ConstantFolder
 
 	tables     []*catalog.Table    // the statement's tables that have row-level security enabled
 	rowsHidden map[object.OID]bool // the tables in which row-level security hides rows from the statement
-	// filtersOnCoordinator is true if partitions cannot evaluate a policy, and therefore send rows that it hides.
-	filtersOnCoordinator bool
+	// FiltersOnCoordinator is true if partitions cannot evaluate a policy, and therefore send rows that it hides.
+	FiltersOnCoordinator bool
 	// dependsOnOwner is true if row-level security was evaluated for a view's owner. The owner can change, so the
 	// plan must not be cached.
 	dependsOnOwner   bool
@@ -46,7 +47,7 @@ type rowSecurityBinder struct {
 
 // addDependencies records in p which row security policies it was bound with, so that only roles subject to the same
 // policies reuse it. It makes p uncacheable if the policies were chosen for a view's owner.
-func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
+func (b *RowSecurityBinder) addDependencies(p *plan.Plan) {
 	if p.RowSecurityTables = b.tables; len(b.tables) > 0 {
 		p.SecurityKey = b.config.Catalog.Actor(b.config.Role).SecurityKey(b.tables)
 	}
@@ -55,16 +56,16 @@ func (b *rowSecurityBinder) addDependencies(p *plan.Plan) {
 }
 
 // restrictedActor returns the effective role if row-level security on t applies to it, and nil otherwise.
-func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, error) {
-	if !t.Security.Enabled || b.names.isForDefinition() {
+func (b *RowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, error) {
+	if !t.Security.Enabled || b.names.IsForDefinition() {
 		return nil, nil
 	}
-	if b.privileges.ownerView != 0 {
+	if b.privileges.OwnerView != 0 {
 		b.dependsOnOwner = true
 	} else if !slices.Contains(b.tables, t) {
 		b.tables = append(b.tables, t)
 	}
-	actor := b.config.Catalog.Actor(b.privileges.effectiveRole())
+	actor := b.config.Catalog.Actor(b.privileges.EffectiveRole())
 	if !actor.RowSecurityApplies(t) {
 		return nil, nil
 	}
@@ -86,7 +87,7 @@ func (b *rowSecurityBinder) restrictedActor(t *catalog.Table) (*catalog.Actor, e
 type subqueryRange struct{ from, to int }
 
 // noteSubqueries records the subqueries in the filter of t, and returns those of the filter that it had before.
-func (b *rowSecurityBinder) noteSubqueries(t *logical.Table, subqueries subqueryRange) (replaced subqueryRange) {
+func (b *RowSecurityBinder) noteSubqueries(t *logical.Table, subqueries subqueryRange) (replaced subqueryRange) {
 	if b.filterSubqueries == nil {
 		b.filterSubqueries = map[*logical.Table]subqueryRange{}
 	}
@@ -95,54 +96,54 @@ func (b *rowSecurityBinder) noteSubqueries(t *logical.Table, subqueries subquery
 	return replaced
 }
 
-// checksRepeatFilter reports whether each UPDATE policy that applies to the statement has the same condition for new rows as for
+// ChecksRepeatFilter reports whether each UPDATE policy that applies to the statement has the same condition for new rows as for
 // existing ones.
-func (b *rowSecurityBinder) checksRepeatFilter(t *catalog.Table) bool {
-	permissive, restrictive := b.config.Catalog.Actor(b.privileges.effectiveRole()).RowSecurityPolicies(t, catalog.UpdateRows)
+func (b *RowSecurityBinder) ChecksRepeatFilter(t *catalog.Table) bool {
+	permissive, restrictive := b.config.Catalog.Actor(b.privileges.EffectiveRole()).RowSecurityPolicies(t, catalog.UpdateRows)
 	return !slices.ContainsFunc(slices.Concat(permissive, restrictive), func(p *catalog.RowSecurityPolicy) bool {
 		return p.Check != nil && !reflect.DeepEqual(p.Check, p.Using)
 	})
 }
 
-// newRowChecks returns the checks for the new rows of an INSERT or UPDATE. If reads is true, the statement reads columns, so
+// NewRowChecks returns the checks for the new rows of an INSERT or UPDATE. If reads is true, the statement reads columns, so
 // new rows must also pass the SELECT policies.
-func (b *rowSecurityBinder) newRowChecks(t *catalog.Table, c catalog.RowSecurityCommand, reads bool) ([]command.RowCheck, error) {
-	which := []rowCheckSpec{{command: c}}
+func (b *RowSecurityBinder) NewRowChecks(t *catalog.Table, c catalog.RowSecurityCommand, reads bool) ([]command.RowCheck, error) {
+	which := []RowCheckSpec{{Command: c}}
 	if reads {
-		which = append(which, rowCheckSpec{command: catalog.SelectRows, using: true})
+		which = append(which, RowCheckSpec{Command: catalog.SelectRows, Using: true})
 	}
 	return b.writeChecks(t, which...)
 }
 
-// upsertChecks returns the checks for the old and the new version of a row that ON CONFLICT DO UPDATE changes.
-func (b *rowSecurityBinder) upsertChecks(t *catalog.Table) ([]command.RowCheck, error) {
+// UpsertChecks returns the checks for the old and the new version of a row that ON CONFLICT DO UPDATE changes.
+func (b *RowSecurityBinder) UpsertChecks(t *catalog.Table) ([]command.RowCheck, error) {
 	return b.writeChecks(t,
-		rowCheckSpec{command: catalog.UpdateRows, using: true, existing: true}, rowCheckSpec{command: catalog.SelectRows, using: true, existing: true},
-		rowCheckSpec{command: catalog.UpdateRows}, rowCheckSpec{command: catalog.SelectRows, using: true})
+		RowCheckSpec{Command: catalog.UpdateRows, Using: true, existing: true}, RowCheckSpec{Command: catalog.SelectRows, Using: true, existing: true},
+		RowCheckSpec{Command: catalog.UpdateRows}, RowCheckSpec{Command: catalog.SelectRows, Using: true})
 }
 
-// canPushDownChecks reports whether partitions can evaluate all checks.
-func canPushDownChecks(checks []command.RowCheck) bool {
+// CanPushDownChecks reports whether partitions can evaluate all checks.
+func CanPushDownChecks(checks []command.RowCheck) bool {
 	return !slices.ContainsFunc(checks, func(c command.RowCheck) bool { return !normalize.CanPushDown(c.Cond) })
 }
 
-// visibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
+// VisibilityCondition returns the filter that the session's tenant and the row security policies for the given commands impose on
 // t's rows. It returns nil if neither applies.
-func (b *rowSecurityBinder) visibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	filter, err := b.policyFilter(t, commands...)
+func (b *RowSecurityBinder) VisibilityCondition(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
+	filter, err := b.PolicyFilter(t, commands...)
 	if err != nil {
 		return nil, err
 	}
-	return b.confine(t, filter)
+	return b.Confine(t, filter)
 }
 
-// policyFilter is like visibilityCondition, but ignores the session's tenant.
-func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
-	which := make([]rowCheckSpec, len(commands))
+// PolicyFilter is like VisibilityCondition, but ignores the session's tenant.
+func (b *RowSecurityBinder) PolicyFilter(t *catalog.Table, commands ...catalog.RowSecurityCommand) (expr.Expr, error) {
+	which := make([]RowCheckSpec, len(commands))
 	for i, c := range commands {
-		which[i] = rowCheckSpec{command: c, using: true}
+		which[i] = RowCheckSpec{Command: c, Using: true}
 	}
-	checks, err := b.policyChecks(t, which...)
+	checks, err := b.PolicyChecks(t, which...)
 	if checks == nil || err != nil {
 		return nil, err
 	}
@@ -155,23 +156,23 @@ func (b *rowSecurityBinder) policyFilter(t *catalog.Table, commands ...catalog.R
 		}
 	}
 	filter, err := expr.NewAnd(terms...)
-	b.filtersOnCoordinator = b.filtersOnCoordinator || transform.FiltersOnCoordinator(filter)
+	b.FiltersOnCoordinator = b.FiltersOnCoordinator || transform.FiltersOnCoordinator(filter)
 	return filter, err
 }
 
-// rowCheckSpec selects the row security policies that a written row must satisfy.
-type rowCheckSpec struct {
-	command catalog.RowSecurityCommand
+// RowCheckSpec selects the row security policies that a written row must satisfy.
+type RowCheckSpec struct {
+	Command catalog.RowSecurityCommand
 	// If the using field is true, the check takes the policies' USING conditions instead of WITH CHECK. If the
 	// existing field is true, the check applies to the existing row instead of the new one.
-	using, existing bool
+	Using, existing bool
 }
 
 // conditions returns the conditions that w selects from the policies, and the names of the policies that have one.
-func (w rowCheckSpec) conditions(policies []*catalog.RowSecurityPolicy) (list []*catalog.StoredExpr, names []string) {
+func (w RowCheckSpec) conditions(policies []*catalog.RowSecurityPolicy) (list []*catalog.StoredExpr, names []string) {
 	for _, p := range policies {
 		c := p.Using
-		if !w.using && p.Check != nil {
+		if !w.Using && p.Check != nil {
 			c = p.Check
 		}
 		if c != nil {
@@ -182,19 +183,19 @@ func (w rowCheckSpec) conditions(policies []*catalog.RowSecurityPolicy) (list []
 }
 
 // writeChecks returns the checks of the session's tenant and of row security for the rows that a statement writes to t.
-func (b *rowSecurityBinder) writeChecks(t *catalog.Table, which ...rowCheckSpec) ([]command.RowCheck, error) {
-	tenant, err := b.tenantChecks(t, which)
+func (b *RowSecurityBinder) writeChecks(t *catalog.Table, which ...RowCheckSpec) ([]command.RowCheck, error) {
+	tenant, err := b.TenantChecks(t, which)
 	if err != nil {
 		return nil, err
 	}
-	policies, err := b.policyChecks(t, which...)
+	policies, err := b.PolicyChecks(t, which...)
 	return append(tenant, policies...), err
 }
 
-// policyChecks returns one check for the permissive policies that each element of which selects, followed by one for each
+// PolicyChecks returns one check for the permissive policies that each element of which selects, followed by one for each
 // restrictive policy. It omits the checks that repeat an earlier one, because a policy may apply to several commands. It returns
 // nil if row security does not apply.
-func (b *rowSecurityBinder) policyChecks(t *catalog.Table, which ...rowCheckSpec) (checks []command.RowCheck, _ error) {
+func (b *RowSecurityBinder) PolicyChecks(t *catalog.Table, which ...RowCheckSpec) (checks []command.RowCheck, _ error) {
 	actor, err := b.restrictedActor(t)
 	if actor == nil || err != nil {
 		return nil, err
@@ -211,7 +212,7 @@ func (b *rowSecurityBinder) policyChecks(t *catalog.Table, which ...rowCheckSpec
 		return err
 	}
 	for _, w := range which {
-		permissive, restrictive := actor.RowSecurityPolicies(t, w.command)
+		permissive, restrictive := actor.RowSecurityPolicies(t, w.Command)
 		alternatives, _ := w.conditions(permissive)
 		if err := add(command.RowCheck{Existing: w.existing}, alternatives); err != nil {
 			return nil, err
@@ -230,7 +231,7 @@ func (b *rowSecurityBinder) policyChecks(t *catalog.Table, which ...rowCheckSpec
 }
 
 // anyCondition returns the OR of stored conditions, which is false if there are none.
-func (b *rowSecurityBinder) anyCondition(t *catalog.Table, conditions []*catalog.StoredExpr) (_ expr.Expr, err error) {
+func (b *RowSecurityBinder) anyCondition(t *catalog.Table, conditions []*catalog.StoredExpr) (_ expr.Expr, err error) {
 	if len(conditions) == 0 {
 		return expr.NewBool(false), nil
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -27,7 +28,7 @@ type rowTypeRegistry struct {
 
 // register returns the record type whose modifier identifies the given fields.
 func (r *rowTypeRegistry) register(names []string, fields []expr.Expr) datum.Type {
-	t := &datum.RowType{Names: names, Types: typesOf(fields)}
+	t := &datum.RowType{Names: names, Types: resolve.TypesOf(fields)}
 	var key []byte
 	for i, name := range names {
 		key = append(binary.AppendUvarint(key, uint64(len(name))), name...)
@@ -52,10 +53,10 @@ func (r *rowTypeRegistry) release() {
 	r.constructors = nil
 }
 
-// fields returns the fields of a composite or record type, or nil if they are unknown.
-func (r *rowTypeRegistry) fields(t datum.Type) *datum.RowType {
-	if c := r.names.config.Catalog.Composite(t); c != nil {
-		r.names.dependOnType(t)
+// Fields returns the fields of a composite or record type, or nil if they are unknown.
+func (r *rowTypeRegistry) Fields(t datum.Type) *datum.RowType {
+	if c := r.names.Config.Catalog.Composite(t); c != nil {
+		r.names.DependOnType(t)
 		return &c.RowType
 	}
 	if !t.Is(datum.Record) || t.Mod < 0 || int(t.Mod) >= len(r.list) {
@@ -85,22 +86,22 @@ func (b *ExprBinder) newRow(names []string, fields []expr.Expr, n ast.Node) (exp
 	for i := range fields {
 		var err error
 		if fields[i], err = expr.ResolveUnknown(fields[i]); err != nil {
-			return nil, At(err, n)
+			return nil, resolve.At(err, n)
 		}
 	}
-	x, err := expr.NewRow(names, fields, b.rowTypes.register(names, fields))
+	x, err := expr.NewRow(names, fields, b.RowTypes.register(names, fields))
 	if row, ok := x.(*expr.RowExpr); ok {
 		row.Convert = func(to datum.Type, ctx expr.CoercionContext) (expr.Expr, error) {
 			return b.convertRow(untyped, fields, to, ctx)
 		}
-		b.rowTypes.constructors = append(b.rowTypes.constructors, row)
+		b.RowTypes.constructors = append(b.RowTypes.constructors, row)
 		var domains checked.Row
 		for i, field := range fields {
-			domains.Set(i, b.columns.domains.of(field))
+			domains.Set(i, b.Columns.Domains.Of(field))
 		}
-		b.columns.noteDomain(row, domains.Record())
+		b.Columns.NoteDomain(row, domains.Record())
 	}
-	return x, At(err, n)
+	return x, resolve.At(err, n)
 }
 
 // row binds ROW(...). As in PostgreSQL, the fields are named f1, f2 and so on.
@@ -113,8 +114,8 @@ func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 		return nil, err
 	}
 	b.collations.inputs = rowCollation(collations)
-	if len(fields) > maxResultColumns {
-		return nil, pgerror.New(pgerror.TooManyColumns, "ROW expressions can have at most %d entries", maxResultColumns).At(e.Position())
+	if len(fields) > MaxResultColumns {
+		return nil, pgerror.New(pgerror.TooManyColumns, "ROW expressions can have at most %d entries", MaxResultColumns).At(e.Position())
 	}
 	names := make([]string, len(fields))
 	for i := range names {
@@ -123,17 +124,17 @@ func (b *ExprBinder) row(e *ast.Row, p *ClauseContext) (expr.Expr, error) {
 	return b.newRow(names, fields, e)
 }
 
-// fieldList binds an expression list, expanding t.* and (x).* into their fields. The second result holds the syntax
+// FieldList binds an expression list, expanding t.* and (x).* into their fields. The second result holds the syntax
 // node that each value came from.
-func (b *ExprBinder) fieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
+func (b *ExprBinder) FieldList(list []ast.Expr, p *ClauseContext) (values []expr.Expr, at []ast.Expr, err error) {
 	err = b.eachField(list, p, func(x expr.Expr, e ast.Expr, _ *derivation) { values, at = append(values, x), append(at, e) })
 	return values, at, err
 }
 
-// eachField is like fieldList, but passes each value to a callback, together with its collation.
+// eachField is like FieldList, but passes each value to a callback, together with its collation.
 func (b *ExprBinder) eachField(list []ast.Expr, p *ClauseContext, add func(expr.Expr, ast.Expr, *derivation)) error {
 	for _, e := range list {
-		items, expanded, err := b.expandStar(e, p)
+		items, expanded, err := b.ExpandStar(e, p)
 		if err != nil {
 			return err
 		}
@@ -145,67 +146,67 @@ func (b *ExprBinder) eachField(list []ast.Expr, p *ClauseContext, add func(expr.
 			add(x, e, b.collations.last)
 		}
 		for i := range items {
-			add(items[i].x, e, items[i].collation)
+			add(items[i].X, e, items[i].collation)
 		}
 	}
 	return nil
 }
 
-// isStar reports whether e is *, t.* or (x).*.
-func isStar(e ast.Expr) bool {
+// IsStar reports whether e is *, t.* or (x).*.
+func IsStar(e ast.Expr) bool {
 	ref, _ := e.(*ast.ColumnRef)
 	field, _ := e.(*ast.Field)
 	return ref != nil && ref.Star || field != nil && field.Name == ""
 }
 
-// expandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
-func (b *ExprBinder) expandStar(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
+// ExpandStar expands *, t.* or (x).* into its columns. expanded is false if e is any other expression.
+func (b *ExprBinder) ExpandStar(e ast.Expr, p *ClauseContext) (items []OutputColumn, expanded bool, err error) {
 	if items, expanded, err = b.starColumns(e, p); expanded && err == nil {
-		b.names.bindings().noteStar(e, items)
+		b.Names.Bindings().noteStar(e, items)
 	}
 	return items, expanded, err
 }
 
-func (b *ExprBinder) starColumns(e ast.Expr, p *ClauseContext) (items []outputColumn, expanded bool, err error) {
+func (b *ExprBinder) starColumns(e ast.Expr, p *ClauseContext) (items []OutputColumn, expanded bool, err error) {
 	switch e := e.(type) {
 	case *ast.ColumnRef:
 		if e.Star {
 			if items, expanded, err = b.variableFields(e, p.Scope); expanded {
 				return items, true, err
 			}
-			items, err = b.columns.star(e, p.Scope)
+			items, err = b.Columns.star(e, p.Scope)
 			return items, true, err
 		}
 	case *ast.Field:
 		if e.Name != "" {
 			break
 		}
-		if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.columns.relationNamed(ref, p) != nil {
-			items, err = b.columns.star(&ast.ColumnRef{Pos: ref.Pos, Parts: ref.Parts, Star: true}, p.Scope)
+		if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.Columns.relationNamed(ref, p) != nil {
+			items, err = b.Columns.star(&ast.ColumnRef{Pos: ref.Pos, Parts: ref.Parts, Star: true}, p.Scope)
 			return items, true, err
 		}
 		x, err := b.Expr(e.X, p)
 		if err != nil {
 			return nil, true, err
 		}
-		row := b.rowTypes.fields(x.Type())
+		row := b.RowTypes.Fields(x.Type())
 		if row == nil {
 			return nil, true, notCompositeError(x.Type()).At(e.Position())
 		}
 		collations := b.collations.fieldCollations(b.collations.last, x.Type())
 		for i, name := range row.Names {
-			b.budget.countMemory(columnBytes + expr.Size(x)*nodeBytes)
-			if err := b.budget.countNode(); err != nil {
+			b.Budget.CountMemory(resolve.ColumnBytes + expr.Size(x)*resolve.NodeBytes)
+			if err := b.Budget.CountNode(); err != nil {
 				return nil, true, err
 			}
-			b.names.noteField(namedField{x.Type(), name})
+			b.Names.NoteField(resolve.NamedField{Of: x.Type(), Name: name})
 			field, err := expr.NewField(x, i, name, row.Types[i])
 			if err != nil {
-				return nil, true, At(err, e)
+				return nil, true, resolve.At(err, e)
 			}
-			known := b.names.fieldDomain(x.Type(), b.columns.domains.of(x), i, name)
-			b.columns.noteDomain(field, known)
-			items = append(items, outputColumn{x: field, name: name, at: e, known: known, collation: derivationAt(collations, i).asColumn()})
+			known := b.Names.FieldDomain(x.Type(), b.Columns.Domains.Of(x), i, name)
+			b.Columns.NoteDomain(field, known)
+			items = append(items, OutputColumn{X: field, Name: name, at: e, Known: known, collation: DerivationAt(collations, i).AsColumn()})
 		}
 		return items, true, nil
 	}
@@ -221,19 +222,19 @@ func notCompositeError(t datum.Type) *pgerror.Error {
 
 // field binds (x).name.
 func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
-	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.columns.relationNamed(ref, p) != nil {
+	if ref, ok := e.X.(*ast.ColumnRef); ok && !ref.Star && b.Columns.relationNamed(ref, p) != nil {
 		return b.equivalent(e, &ast.ColumnRef{Pos: ref.Pos, Parts: append(slices.Clone(ref.Parts), e.Name)}, p)
 	}
 	x, err := b.Expr(e.X, p)
 	if err != nil {
 		return nil, err
 	}
-	if name := b.names.currentFieldName(x.Type(), e.Name); name != e.Name {
-		b.names.bindings().noteField(e, name)
+	if name := b.Names.currentFieldName(x.Type(), e.Name); name != e.Name {
+		b.Names.Bindings().noteField(e, name)
 		e = new(*e)
 		e.Name = name
 	}
-	row := b.rowTypes.fields(x.Type())
+	row := b.RowTypes.Fields(x.Type())
 	switch {
 	case e.Name == "":
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "row expansion via \"*\" is not supported here").At(e.Position())
@@ -249,10 +250,10 @@ func (b *ExprBinder) field(e *ast.Field, p *ClauseContext) (expr.Expr, error) {
 	}
 	i := slices.Index(row.Names, e.Name)
 	b.collations.inputs = b.fieldCollation(x.Type(), b.collations.last, e.Name)
-	known := b.names.fieldDomain(x.Type(), b.columns.domains.of(x), i, e.Name)
+	known := b.Names.FieldDomain(x.Type(), b.Columns.Domains.Of(x), i, e.Name)
 	x, err = expr.NewField(x, i, e.Name, row.Types[i])
-	b.columns.noteDomain(x, known)
-	return x, At(err, e)
+	b.Columns.NoteDomain(x, known)
+	return x, resolve.At(err, e)
 }
 
 // attributeCall returns f(t) for the name t.f, if looking up that column has failed with err and there is a user-defined
@@ -263,7 +264,7 @@ func (b *ExprBinder) attributeCall(e *ast.ColumnRef, s *Scope, err error) *ast.C
 	}
 	last := len(e.Parts) - 1
 	row := &ast.ColumnRef{Pos: e.Pos, Parts: e.Parts[:last], Star: true}
-	r, _, _ := b.columns.findRelation(s, row.Parts, row)
+	r, _, _ := b.Columns.findRelation(s, row.Parts, row)
 	if r == nil {
 		return nil
 	}
@@ -286,7 +287,7 @@ func (b *ExprBinder) callWithRow(call *ast.Call, row datum.Type) *ast.Call {
 		t := m.declaredTypes()[0]
 		return !m.isAggregate() && (t.Is(datum.Record) || t == row)
 	}
-	if !slices.ContainsFunc(b.names.routineMatches(call, false), takesRow) {
+	if !slices.ContainsFunc(b.Names.routineMatches(call, false), takesRow) {
 		return nil
 	}
 	return call
@@ -299,22 +300,22 @@ func isUndefinedColumn(err error) bool {
 
 // wholeRow binds a relation name as a whole-row reference. It returns nil if there is no such relation.
 func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
-	r, in, err := b.columns.findRelation(s, ref.Parts, ref)
+	r, in, err := b.Columns.findRelation(s, ref.Parts, ref)
 	if err != nil {
 		return nil, nil
 	}
-	if r.wholeRow != nil {
-		return b.columns.reference(*r.wholeRow, ref), nil
+	if r.WholeRow != nil {
+		return b.Columns.reference(*r.WholeRow, ref), nil
 	}
 	if r.scalar {
-		b.names.bindings().noteColumn(ref, r.columns[0].origin)
-		return b.columns.correlate(b.columns.reference(r.columns[0], ref), in, s)
+		b.Names.Bindings().noteColumn(ref, r.Columns[0].origin)
+		return b.Columns.correlate(b.Columns.reference(r.Columns[0], ref), in, s)
 	}
-	columns := r.columns
+	columns := r.Columns
 	if r.currentColumns != nil {
 		columns = r.currentColumns
 	}
-	if err := b.budget.reserveMemory(len(columns) * columnBytes); err != nil {
+	if err := b.Budget.ReserveMemory(len(columns) * resolve.ColumnBytes); err != nil {
 		return nil, err
 	}
 	var names []string
@@ -323,25 +324,25 @@ func (b *ExprBinder) wholeRow(ref *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	for _, c := range columns {
 		if !c.hidden && c.drift != droppedSince {
 			c.field = nil // the whole row follows the changes of its type
-			names, fields, collations = append(names, c.name), append(fields, b.columns.reference(c, ref)), append(collations, c.collation)
+			names, fields, collations = append(names, c.Name), append(fields, b.Columns.reference(c, ref)), append(collations, c.Collation)
 		}
 	}
-	defer b.names.bindings().noteWholeRow(ref, r) // last, because ref is also noted for each column that it reads
+	defer b.Names.Bindings().noteWholeRow(ref, r) // last, because ref is also noted for each column that it reads
 	b.collations.inputs = rowCollation(collations)
 	x, err := b.relationRow(r, names, fields, ref)
 	if err != nil {
 		return nil, err
 	}
-	if len(in.relations) > 1 {
-		known := b.columns.domains.of(x)
-		missing, err := b.columns.isNullExtended(r, fields, ref)
+	if len(in.Relations) > 1 {
+		known := b.Columns.Domains.Of(x)
+		missing, err := b.Columns.isNullExtended(r, fields, ref)
 		if err != nil {
-			return nil, At(err, ref)
+			return nil, resolve.At(err, ref)
 		}
 		if x, err = expr.NewCase(nil, []expr.When{{Cond: missing, Then: expr.NewConst(datum.Null, x.Type())}}, x); err != nil {
-			return nil, At(err, ref)
+			return nil, resolve.At(err, ref)
 		}
-		b.columns.noteDomain(x, known)
+		b.Columns.NoteDomain(x, known)
 	}
-	return b.columns.correlate(x, in, s)
+	return b.Columns.correlate(x, in, s)
 }

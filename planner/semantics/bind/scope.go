@@ -16,13 +16,14 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // Scope holds the relations whose columns are visible in one query.
 type Scope struct {
-	relations []*scopeRelation
-	level     *queryLevel // link to the enclosing queries, or nil at the top level
+	Relations []*ScopeRelation
+	level     *QueryLevel // link to the enclosing queries, or nil at the top level
 	// skipped temporarily hides this scope's relations from nested queries (see rebindCTE).
 	skipped bool
 	// subqueries holds the correlated subqueries that read this scope's columns, keyed by their encoded syntax
@@ -30,145 +31,145 @@ type Scope struct {
 	subqueries map[string]*expr.Subquery
 }
 
-// scopeRelation is a table, view, subquery, function or join, under the name that the statement uses for it.
-type scopeRelation struct {
-	name         string // the alias or table name; empty if it cannot be referenced
-	schema       string // empty if the relation has an alias
-	originalName string // the table's own name, if an alias hides it
-	columns      []scopeColumn
-	read         bool              // the statement reads at least one of its columns
+// ScopeRelation is a table, view, subquery, function or join, under the name that the statement uses for it.
+type ScopeRelation struct {
+	Name         string // the alias or table name; empty if it cannot be referenced
+	Schema       string // empty if the relation has an alias
+	OriginalName string // the table's own name, if an alias hides it
+	Columns      []ScopeColumn
+	Read         bool              // the statement reads at least one of its columns
 	readInText   bool              // the statement's text reads one, and not just a rewrite of it
-	readsCTID    bool              // the statement reads its ctid
+	ReadsCTID    bool              // the statement reads its ctid
 	scalar       bool              // a single-column function result; the relation name denotes that column
-	rows         logical.Relation  // the row source; nil for a join
+	Rows         logical.Relation  // the row source; nil for a join
 	table        *catalog.Table    // set for a table or view
 	nullable     bool              // an outer join may find no row of it
 	matchMarker  *expr.Column      // see isNullExtended
 	inJoin       *logical.Relation // the input of a join that holds rows, or nil
 	isJoin       bool              // the relation is the alias of a join or of its USING columns
-	wholeRow     *scopeColumn      // for OLD and NEW in a trigger's condition; see triggerRow
+	WholeRow     *ScopeColumn      // for OLD and NEW in a trigger's condition; see dml.triggerRow
 	resultType   datum.Type        // the composite type of a function's rows, if it has one
 	// currentColumns is set for a relation in stored text, whose columns are those that existed when the text was stored.
 	// It lists the present columns, which make up the table's whole row.
-	currentColumns []scopeColumn
+	currentColumns []ScopeColumn
 	item           *FromItem // set while Bindings are recorded
 }
 
 // namedType returns the composite type of the relation's rows, or the zero Type if they have none.
-func (r *scopeRelation) namedType() datum.Type {
+func (r *ScopeRelation) namedType() datum.Type {
 	if r.table != nil {
 		return r.table.RowType()
 	}
 	return r.resultType
 }
 
-// scopeColumn is a column of a scopeRelation.
-type scopeColumn struct {
-	name      string
+// ScopeColumn is a column of a ScopeRelation.
+type ScopeColumn struct {
+	Name      string
 	ownName   string // the name in the relation, if an alias or stored text uses another
-	label     string // display name, if it differs from name
+	Label     string // display name, if it differs from name
 	qualifier string // relation name to display, if the query has several relations
-	typ       datum.Type
-	collation *derivation
-	known     checked.Domain
-	index     logical.ColumnID
-	x         expr.Expr // the expression of a computed column; nil to use index
+	Typ       datum.Type
+	Collation *derivation
+	Known     checked.Domain
+	Index     logical.ColumnID
+	X         expr.Expr // the expression of a computed column; nil to use index
 	hidden    bool      // omitted from the expansion of *
 	merged    bool      // merged by JOIN ... USING; needs a table qualifier
 	table     object.OID
-	attr      uint16         // index into the table's columns plus one; 0 for a system column
-	relation  *scopeRelation // the owning relation, for a table or view column
-	// requirements lists the privileges needed to read the column, if it belongs to a view that the statement
+	Attr      uint16         // index into the table's columns plus one; 0 for a system column
+	Relation  *ScopeRelation // the owning relation, for a table or view column
+	// Requirements lists the privileges needed to read the column, if it belongs to a view that the statement
 	// writes through.
-	requirements []catalog.RequiredPrivilege
-	// computedFrom is set only for PostgreSQL's system columns (ctid, xmin and so on), which are not stored. It
+	Requirements []catalog.RequiredPrivilege
+	// ComputedFrom is set only for PostgreSQL's system columns (ctid, xmin and so on), which are not stored. It
 	// identifies the table row from which the column is computed. The index field of these columns is -1.
-	computedFrom *tableRowRef
+	ComputedFrom *tableRowRef
 	// derived is true for an output column of a subquery. Reading the column requires no privileges, even if the
 	// table field is set.
 	derived  bool
-	fromXmin bool        // the column of a subquery or view is computed from xmin
-	field    *namedField // set in stored text for a column of a function that returns a named type
+	fromXmin bool                // the column of a subquery or view is computed from xmin
+	field    *resolve.NamedField // set in stored text for a column of a function that returns a named type
 	drift    columnDrift
 	origin   *FromColumn // set while Bindings are recorded
 }
 
-// columnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
-type columnBinder struct {
+// ColumnBinder resolves references to columns and relations in a Scope and in the scopes that enclose it.
+type ColumnBinder struct {
 	ctx        context.Context
-	budget     *Budget
+	budget     *resolve.Budget
 	names      *Resolver
-	privileges *Privileges
+	privileges *resolve.Privileges
 	optimizer  *core.Planner
 
-	// positions maps column references to their positions in the statement text, for errors that are detected later.
-	positions map[*expr.Column]int
-	domains   knownDomains
+	// Positions maps column references to their positions in the statement text, for errors that are detected later.
+	Positions map[*expr.Column]int
+	Domains   knownDomains
 	system    systemColumnUse
 }
 
-// tableRelation returns the scope entry for a table or view whose columns are numbered from base.
-func (b *columnBinder) tableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*scopeRelation, error) {
-	r := &scopeRelation{name: t.Name, schema: b.names.SchemaName(t.Schema), table: t}
+// TableRelation returns the scope entry for a table or view whose columns are numbered from base.
+func (b *ColumnBinder) TableRelation(t *catalog.Table, ref *ast.Table, base logical.ColumnID) (*ScopeRelation, error) {
+	r := &ScopeRelation{Name: t.Name, Schema: b.names.SchemaName(t.Schema), table: t}
 	if ref.Alias != "" {
-		r.name, r.schema, r.originalName = ref.Alias, "", t.Name
+		r.Name, r.Schema, r.OriginalName = ref.Alias, "", t.Name
 	}
-	if r.columns = tableColumns(t, base); t.IsView() {
-		r.columns = viewColumns(t, base)
+	if r.Columns = tableColumns(t, base); t.IsView() {
+		r.Columns = ColumnsOfView(t, base)
 	}
-	for i := range r.columns {
-		c := &r.columns[i]
-		c.relation = r
-		if c.attr > 0 && !c.hidden {
-			c.known = checked.OfColumn(t.Columns[c.attr-1].Domain)
+	for i := range r.Columns {
+		c := &r.Columns[i]
+		c.Relation = r
+		if c.Attr > 0 && !c.hidden {
+			c.Known = checked.OfColumn(t.Columns[c.Attr-1].Domain)
 		}
 	}
-	return r, b.names.stored.nameColumns(r, t, ref)
+	return r, NameColumns(b.names.Stored, r, t, ref)
 }
 
-func tableColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
+func tableColumns(t *catalog.Table, base logical.ColumnID) []ScopeColumn {
 	columns := ownColumns(t, base)
 	for i, c := range catalog.SystemColumns {
-		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + len(t.Columns) + i, hidden: true,
+		columns = append(columns, ScopeColumn{Name: c.Name, Typ: c.Type, Index: base + len(t.Columns) + i, hidden: true,
 			table: t.OID})
 	}
 	row := &tableRowRef{t, base}
 	for _, c := range postgresSystemColumns {
-		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: -1, hidden: true, table: t.OID, computedFrom: row})
+		columns = append(columns, ScopeColumn{Name: c.Name, Typ: c.Type, Index: -1, hidden: true, table: t.OID, ComputedFrom: row})
 	}
 	return columns
 }
 
-func ownColumns(t *catalog.Table, base logical.ColumnID) []scopeColumn {
-	columns := make([]scopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresSystemColumns))
+func ownColumns(t *catalog.Table, base logical.ColumnID) []ScopeColumn {
+	columns := make([]ScopeColumn, 0, len(t.Columns)+len(catalog.SystemColumns)+len(postgresSystemColumns))
 	for i, c := range t.Columns {
 		if c.Dropped || c.GroupCopy || c.IndexValue {
 			continue
 		}
-		columns = append(columns, scopeColumn{name: c.Name, typ: c.Type, index: base + i, hidden: c.Hidden,
-			table: t.OID, attr: uint16(i + 1), collation: columnCollation(&c)})
+		columns = append(columns, ScopeColumn{Name: c.Name, Typ: c.Type, Index: base + i, hidden: c.Hidden,
+			table: t.OID, Attr: uint16(i + 1), Collation: ColumnCollation(&c)})
 	}
 	return columns
 }
 
 // rename applies the column aliases of t AS a (x, y). The last argument is "table" or "join", and selects the error
 // message for too many aliases.
-func (r *scopeRelation) rename(names []ast.Ident, what string) error {
+func (r *ScopeRelation) rename(names []ast.Ident, what string) error {
 	i := 0
-	for c := range r.columns {
-		if r.columns[c].hidden || i >= len(names) {
+	for c := range r.Columns {
+		if r.Columns[c].hidden || i >= len(names) {
 			continue
 		}
-		r.columns[c].ownName = cmp.Or(r.columns[c].ownName, r.columns[c].name)
-		r.columns[c].name = names[i].Name
+		r.Columns[c].ownName = cmp.Or(r.Columns[c].ownName, r.Columns[c].Name)
+		r.Columns[c].Name = names[i].Name
 		i++
 	}
 	if i < len(names) {
 		if what == "join" {
-			return pgerror.New(pgerror.SyntaxError, "column alias list for \"%s\" has too many entries", r.name)
+			return pgerror.New(pgerror.SyntaxError, "column alias list for \"%s\" has too many entries", r.Name)
 		}
 		return pgerror.New(pgerror.InvalidColumnReference, "table %q has %d columns available but %d columns specified",
-			r.name, i, len(names))
+			r.Name, i, len(names))
 	}
 	return nil
 }
@@ -182,43 +183,43 @@ const (
 	allColumns      columnSet = true
 )
 
-func (set columnSet) hasNamed(c *scopeColumn, name string) bool {
-	return c.name == name && (set == allColumns || !c.hidden || !strings.HasPrefix(name, "_"))
+func (set columnSet) hasNamed(c *ScopeColumn, name string) bool {
+	return c.Name == name && (set == allColumns || !c.hidden || !strings.HasPrefix(name, "_"))
 }
 
 // column resolves a column reference in s only, without searching enclosing scopes.
-func (b *columnBinder) column(s *Scope, ref *ast.ColumnRef, set columnSet) (scopeColumn, *scopeRelation, error) {
+func (b *ColumnBinder) column(s *Scope, ref *ast.ColumnRef, set columnSet) (ScopeColumn, *ScopeRelation, error) {
 	name := ref.Parts[len(ref.Parts)-1]
 	if len(ref.Parts) == 1 {
 		return b.bareColumn(s, name, ref, set)
 	}
 	r, err := b.qualifier(s, ref.Parts[:len(ref.Parts)-1], ref)
 	if err != nil {
-		return scopeColumn{}, nil, err
+		return ScopeColumn{}, nil, err
 	}
-	var found *scopeColumn
-	for i := range r.columns {
-		if !set.hasNamed(&r.columns[i], name) {
+	var found *ScopeColumn
+	for i := range r.Columns {
+		if !set.hasNamed(&r.Columns[i], name) {
 			continue
 		}
 		if found != nil {
 			return *found, nil, pgerror.New(pgerror.AmbiguousColumn, "column reference %q is ambiguous", name).At(ref.Position())
 		}
-		found = &r.columns[i]
+		found = &r.Columns[i]
 	}
 	if found == nil {
-		return scopeColumn{}, r, pgerror.New(pgerror.UndefinedColumn, "column %s.%s does not exist", r.name, name).At(ref.Position())
+		return ScopeColumn{}, r, pgerror.New(pgerror.UndefinedColumn, "column %s.%s does not exist", r.Name, name).At(ref.Position())
 	}
 	return *found, r, nil
 }
 
-func (b *columnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef, set columnSet) (found scopeColumn, in *scopeRelation, err error) {
-	for _, r := range s.relations {
+func (b *ColumnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef, set columnSet) (found ScopeColumn, in *ScopeRelation, err error) {
+	for _, r := range s.Relations {
 		if err := b.budget.Interrupted(); err != nil {
 			return found, nil, err
 		}
-		for i := range r.columns {
-			c := &r.columns[i]
+		for i := range r.Columns {
+			c := &r.Columns[i]
 			if !set.hasNamed(c, name) || c.merged {
 				continue
 			}
@@ -235,11 +236,11 @@ func (b *columnBinder) bareColumn(s *Scope, name string, ref *ast.ColumnRef, set
 }
 
 // qualifier returns the relation in s that [catalog.][schema.]table names.
-func (b *columnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeRelation, error) {
+func (b *ColumnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*ScopeRelation, error) {
 	schema, name := "", parts[len(parts)-1]
 	switch {
 	case len(parts) == 3:
-		if err := b.names.checkQualifier(at, parts[0], parts[1], name); err != nil {
+		if err := b.names.CheckQualifier(at, parts[0], parts[1], name); err != nil {
 			return nil, err
 		}
 		schema = parts[1]
@@ -248,8 +249,8 @@ func (b *columnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeR
 	case len(parts) > 3:
 		return nil, pgerror.New(pgerror.SyntaxError, "improper qualified name (too many dotted names): %s", strings.Join(parts, ".")).At(at.Position())
 	}
-	for _, r := range s.relations {
-		if r.name == name && (schema == "" || schema == r.schema) {
+	for _, r := range s.Relations {
+		if r.Name == name && (schema == "" || schema == r.Schema) {
 			return r, nil
 		}
 	}
@@ -258,24 +259,24 @@ func (b *columnBinder) qualifier(s *Scope, parts []string, at ast.Node) (*scopeR
 
 // missingRelation returns the error for a table qualifier that does not name a visible relation.
 func missingRelation(s *Scope, name string, at ast.Node) error {
-	reachable := s.relations
+	reachable := s.Relations
 	for ; s != nil; s = s.outer() {
-		for _, r := range s.relations {
-			if r.originalName == name {
+		for _, r := range s.Relations {
+			if r.OriginalName == name {
 				return pgerror.New(pgerror.UndefinedTable, "invalid reference to FROM-clause entry for table %q", name).
-					WithHint("Perhaps you meant to reference the table alias %q.", r.name).At(at.Position())
+					WithHint("Perhaps you meant to reference the table alias %q.", r.Name).At(at.Position())
 			}
 		}
 		isSibling := reachable
 		if s.level != nil {
-			if slices.ContainsFunc(s.level.barred, func(r *scopeRelation) bool { return r.name == name }) {
+			if slices.ContainsFunc(s.level.barred, func(r *ScopeRelation) bool { return r.Name == name }) {
 				return pgerror.New(pgerror.InvalidColumnReference, "invalid reference to FROM-clause entry for table %q", name).
 					WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.").At(at.Position())
 			}
-			isSibling = append(isSibling[:len(isSibling):len(isSibling)], s.level.siblings...)
+			isSibling = append(isSibling[:len(isSibling):len(isSibling)], s.level.Siblings...)
 		}
 		for _, r := range isSibling {
-			if r.name == name {
+			if r.Name == name {
 				return pgerror.New(pgerror.UndefinedTable, "invalid reference to FROM-clause entry for table %q", name).
 					WithHint("There is an entry for table %q, but it cannot be referenced from this part of the query.", name).At(at.Position())
 			}
@@ -287,92 +288,92 @@ func missingRelation(s *Scope, name string, at ast.Node) error {
 
 // reference returns the expression that reads c. It records the required privileges and the position of the
 // reference.
-func (b *columnBinder) reference(c scopeColumn, at ast.Node) expr.Expr {
+func (b *ColumnBinder) reference(c ScopeColumn, at ast.Node) expr.Expr {
 	if ref, ok := at.(*ast.ColumnRef); ok && !ref.Star {
-		b.names.bindings().noteColumn(ref, c.origin)
+		b.names.Bindings().noteColumn(ref, c.origin)
 	}
-	name := c.name
-	if c.label != "" {
-		name = c.label
+	name := c.Name
+	if c.Label != "" {
+		name = c.Label
 	}
 	if c.table != 0 && !c.derived {
 		b.privileges.RequireTable(c.table, privilege.Select, c.privilegeColumns()...)
 	}
 	if c.field != nil {
-		b.names.noteField(*c.field)
+		b.names.NoteField(*c.field)
 	}
-	for _, n := range c.requirements {
-		addRequiredColumns(b.privileges.record(n), n.Columns)
+	for _, n := range c.Requirements {
+		resolve.AddRequiredColumns(b.privileges.Record(n), n.Columns)
 	}
-	if c.relation != nil {
-		c.relation.read = true
-		c.relation.readInText = c.relation.readInText || at != nil && at.Position() > 0
-		c.relation.readsCTID = c.relation.readsCTID || c.computedFrom != nil && c.name == "ctid"
+	if c.Relation != nil {
+		c.Relation.Read = true
+		c.Relation.readInText = c.Relation.readInText || at != nil && at.Position() > 0
+		c.Relation.ReadsCTID = c.Relation.ReadsCTID || c.ComputedFrom != nil && c.Name == "ctid"
 	}
 	b.system.noteReference(&c)
-	if c.computedFrom != nil && c.x == nil {
-		return c.computedFrom.column(&c)
+	if c.ComputedFrom != nil && c.X == nil {
+		return c.ComputedFrom.column(&c)
 	}
-	index := c.index
-	if c.x != nil {
-		plain, ok := c.x.(*expr.Column)
+	index := c.Index
+	if c.X != nil {
+		plain, ok := c.X.(*expr.Column)
 		if !ok {
-			b.budget.countMemory(expr.Size(c.x) * nodeBytes)
-			if field, ok := c.x.(*expr.Field); ok && !c.known.IsZero() { // another reference may be cast to the base type
-				c.x = new(*field)
+			b.budget.CountMemory(expr.Size(c.X) * resolve.NodeBytes)
+			if field, ok := c.X.(*expr.Field); ok && !c.Known.IsZero() { // another reference may be cast to the base type
+				c.X = new(*field)
 			}
-			b.noteDomain(c.x, c.known)
-			return c.x
+			b.NoteDomain(c.X, c.Known)
+			return c.X
 		}
 		index, name = plain.Index, plain.Name
 	}
-	e := expr.NewColumn(index, c.typ, name)
+	e := expr.NewColumn(index, c.Typ, name)
 	e.Relation = c.qualifier
-	b.positions[e] = at.Position()
+	b.Positions[e] = at.Position()
 	if c.fromXmin {
 		b.system.noteXminValue(e)
 	}
-	b.noteDomain(e, c.known)
+	b.NoteDomain(e, c.Known)
 	return e
 }
 
 // RowScope returns a scope that contains only t's own columns, for binding an expression that is stored with the
 // table.
 func RowScope(t *catalog.Table) *Scope {
-	r := &scopeRelation{name: t.Name, columns: ownColumns(t, 0)}
-	for i := range r.columns {
-		r.columns[i].table = 0 // defining the expression requires no SELECT privilege
+	r := &ScopeRelation{Name: t.Name, Columns: ownColumns(t, 0)}
+	for i := range r.Columns {
+		r.Columns[i].table = 0 // defining the expression requires no SELECT privilege
 	}
-	return &Scope{relations: []*scopeRelation{r}}
+	return &Scope{Relations: []*ScopeRelation{r}}
 }
 
 // star expands * and t.*.
-func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error) {
-	relations, in := s.relations, s
+func (b *ColumnBinder) star(ref *ast.ColumnRef, s *Scope) ([]OutputColumn, error) {
+	relations, in := s.Relations, s
 	if len(ref.Parts) > 0 {
 		r, at, err := b.findRelation(s, ref.Parts, ref)
 		if err != nil {
 			return nil, err
 		}
-		relations, in = []*scopeRelation{r}, at
+		relations, in = []*ScopeRelation{r}, at
 	} else if len(relations) == 0 {
 		return nil, pgerror.New(pgerror.SyntaxError, "SELECT * with no tables specified is not valid").At(ref.Position())
 	}
-	var out []outputColumn
+	var out []OutputColumn
 	for _, r := range relations {
-		for _, c := range r.columns {
+		for _, c := range r.Columns {
 			if c.hidden || c.merged && len(ref.Parts) == 0 {
 				continue
 			}
-			b.budget.countMemory(columnBytes)
-			if err := b.budget.countNode(); err != nil {
+			b.budget.CountMemory(resolve.ColumnBytes)
+			if err := b.budget.CountNode(); err != nil {
 				return nil, err
 			}
 			x, err := b.correlate(b.reference(c, ref), in, s)
 			if err != nil {
 				return nil, err
 			}
-			out = append(out, outputColumn{x: x, name: c.name, table: c.table, attr: c.attr, at: ref, collation: c.collation, known: c.known, origin: c.origin})
+			out = append(out, OutputColumn{X: x, Name: c.Name, table: c.table, attr: c.Attr, at: ref, collation: c.Collation, Known: c.Known, origin: c.origin})
 		}
 	}
 	return out, nil
@@ -380,7 +381,7 @@ func (b *columnBinder) star(ref *ast.ColumnRef, s *Scope) ([]outputColumn, error
 
 // relationNamed returns the relation if ref is a whole-row reference. It returns nil if ref names a column or is
 // undefined.
-func (b *columnBinder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scopeRelation {
+func (b *ColumnBinder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *ScopeRelation {
 	if p.Scope == nil || len(ref.Parts) != 1 {
 		return nil
 	}
@@ -395,8 +396,8 @@ func (b *columnBinder) relationNamed(ref *ast.ColumnRef, p *ClauseContext) *scop
 }
 
 // isNullExtended returns an expression that is true if an outer join found no matching row in r.
-func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
-	switch r.rows.(type) {
+func (b *ColumnBinder) isNullExtended(r *ScopeRelation, fields []expr.Expr, n ast.Node) (expr.Expr, error) {
+	switch r.Rows.(type) {
 	case *logical.ComputedRows, *logical.CTEReference:
 		if !r.nullable {
 			return expr.NewBool(false), nil
@@ -420,14 +421,14 @@ func (b *columnBinder) isNullExtended(r *scopeRelation, fields []expr.Expr, n as
 }
 
 // markerOf returns a column that is not NULL in any row of r, which it adds if necessary. It returns nil if it cannot.
-func (b *columnBinder) markerOf(r *scopeRelation, n ast.Node) expr.Expr {
+func (b *ColumnBinder) markerOf(r *ScopeRelation, n ast.Node) expr.Expr {
 	if r.matchMarker != nil {
 		return r.matchMarker
 	}
-	switch rows := r.rows.(type) {
+	switch rows := r.Rows.(type) {
 	case *logical.Table:
-		if at := slices.IndexFunc(r.columns, func(c scopeColumn) bool { return c.hidden && c.attr == 0 }); at >= 0 {
-			system := r.columns[at]
+		if at := slices.IndexFunc(r.Columns, func(c ScopeColumn) bool { return c.hidden && c.Attr == 0 }); at >= 0 {
+			system := r.Columns[at]
 			system.derived = true // its value is not revealed, so it needs no privilege
 			return b.reference(system, n)
 		}
@@ -435,10 +436,10 @@ func (b *columnBinder) markerOf(r *scopeRelation, n ast.Node) expr.Expr {
 		return r.addMarker(rows)
 	case *logical.CTEReference:
 		if r.inJoin != nil && !rows.Working { // other references share the query, so a subquery around this one gets the marker
-			inner := &logical.CTEReference{Base: b.optimizer.NewColumnIDs(len(r.columns)), With: rows.With}
+			inner := &logical.CTEReference{Base: b.optimizer.NewColumnIDs(len(r.Columns)), With: rows.With}
 			around := &logical.Subquery{Base: rows.Base, Query: &logical.Select{From: inner}}
-			for i, c := range r.columns {
-				around.Query.Output = append(around.Query.Output, logical.Column{Expr: expr.NewColumn(inner.Base+i, c.typ, c.name), Name: c.name})
+			for i, c := range r.Columns {
+				around.Query.Output = append(around.Query.Output, logical.Column{Expr: expr.NewColumn(inner.Base+i, c.Typ, c.Name), Name: c.Name})
 			}
 			*r.inJoin = around
 			return r.addMarker(around)
@@ -457,9 +458,23 @@ func (b *columnBinder) markerOf(r *scopeRelation, n ast.Node) expr.Expr {
 	return nil
 }
 
-func (r *scopeRelation) addMarker(rows *logical.Subquery) expr.Expr {
+func (r *ScopeRelation) addMarker(rows *logical.Subquery) expr.Expr {
 	q := rows.Query
 	r.matchMarker = expr.NewColumn(rows.Base+len(q.Output), datum.Bool, "found")
 	q.Output = append(q.Output, logical.Column{Expr: expr.NewBool(true), Name: "found"})
 	return r.matchMarker
+}
+
+// ColumnByName returns the index of the named column of t, for use as an assignment target. It rejects system
+// columns.
+func ColumnByName(t *catalog.Table, name ast.Ident) (int, error) {
+	for i, c := range t.Columns {
+		if c.HasName(name.Name) {
+			return i, nil
+		}
+	}
+	if IsSystemColumn(name.Name) {
+		return 0, pgerror.New(pgerror.FeatureNotSupported, "cannot assign to system column %q", name.Name).At(name.Position())
+	}
+	return 0, pgerror.New(pgerror.UndefinedColumn, "column %q of relation %q does not exist", name.Name, t.Name).At(name.Position())
 }

@@ -2,6 +2,7 @@ package bind
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -79,7 +80,7 @@ func (m searchCycleRewriter) translateError(err error) error {
 func (m searchCycleRewriter) row(rows string, columns []ast.Ident, before ...ast.Expr) ast.Expr {
 	r := &ast.Row{Pos: m.Pos, Explicit: true, Args: before}
 	for _, c := range columns {
-		r.Args = append(r.Args, astColumnRef(rows, c.Name))
+		r.Args = append(r.Args, ColumnRefNode(rows, c.Name))
 	}
 	return r
 }
@@ -114,7 +115,7 @@ func (m searchCycleRewriter) base(q *ast.Select) *ast.Select {
 	}
 	switch s := m.Search; {
 	case s != nil && s.Breadth:
-		add(m.row(baseRows, s.By, m.asBigint(integerLiteral(0))), s.Set)
+		add(m.row(baseRows, s.By, m.asBigint(IntegerLiteral(0))), s.Set)
 	case s != nil:
 		add(path(s.By), s.Set)
 	}
@@ -151,30 +152,30 @@ func (m searchCycleRewriter) step(q *ast.Select, columns []string) (*ast.Select,
 		names[i].Name = name
 	}
 	for _, n := range m.names() {
-		inner.Items = append(inner.Items, ast.SelectItem{Expr: astColumnRef(from, n.Name)})
+		inner.Items = append(inner.Items, ast.SelectItem{Expr: ColumnRefNode(from, n.Name)})
 		names = append(names, n)
 	}
 	out := m.selectAllFrom(&inner, stepRows, names)
 	out.Items = nil
 	for _, name := range columns {
-		out.Items = append(out.Items, ast.SelectItem{Expr: astColumnRef(stepRows, name)})
+		out.Items = append(out.Items, ast.SelectItem{Expr: ColumnRefNode(stepRows, name)})
 	}
 	add := func(x ast.Expr) { out.Items = append(out.Items, ast.SelectItem{Expr: x}) }
 	longer := func(path ast.Ident, columns []ast.Ident) ast.Expr {
-		return &ast.Binary{Pos: m.Pos, Op: builtinOperator("||"), L: astColumnRef(stepRows, path.Name), R: m.row(stepRows, columns)}
+		return &ast.Binary{Pos: m.Pos, Op: BuiltinOperator("||"), L: ColumnRefNode(stepRows, path.Name), R: m.row(stepRows, columns)}
 	}
 	switch s := m.Search; {
 	case s != nil && s.Breadth:
-		depth := &ast.Field{Pos: m.Pos, X: astColumnRef(stepRows, s.Set.Name), Name: "f1"}
-		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: builtinOperator("+"), L: m.asBigint(depth), R: integerLiteral(1)}))
+		depth := &ast.Field{Pos: m.Pos, X: ColumnRefNode(stepRows, s.Set.Name), Name: "f1"}
+		add(m.row(stepRows, s.By, &ast.Binary{Pos: m.Pos, Op: BuiltinOperator("+"), L: m.asBigint(depth), R: IntegerLiteral(1)}))
 	case s != nil:
 		add(longer(s.Set, s.By))
 	}
 	if c := m.Cycle; c != nil {
-		met := &ast.AnyAll{Pos: m.Pos, Op: builtinOperator("="), X: m.row(stepRows, c.Columns), Array: astColumnRef(stepRows, c.Using.Name)}
+		met := &ast.AnyAll{Pos: m.Pos, Op: BuiltinOperator("="), X: m.row(stepRows, c.Columns), Array: ColumnRefNode(stepRows, c.Using.Name)}
 		add(&ast.Case{Pos: m.Pos, Whens: []ast.When{{Cond: met, Result: m.cycleMark(true)}}, Else: m.cycleMark(false)})
 		add(longer(c.Using, c.Columns))
-		out.Where = &ast.Binary{Pos: m.Pos, Op: builtinOperator("<>"), L: astColumnRef(stepRows, c.Set.Name), R: m.cycleMark(true)}
+		out.Where = &ast.Binary{Pos: m.Pos, Op: BuiltinOperator("<>"), L: ColumnRefNode(stepRows, c.Set.Name), R: m.cycleMark(true)}
 	}
 	return out, nil
 }
@@ -202,3 +203,9 @@ func (m searchCycleRewriter) selfReferenceName(e ast.TableExpr) string {
 	}
 	return ""
 }
+
+// ColumnRefNode returns the syntax of a column reference.
+func ColumnRefNode(parts ...string) ast.Expr { return &ast.ColumnRef{Parts: parts} }
+
+// IntegerLiteral returns the syntax of an integer.
+func IntegerLiteral(n int) ast.Expr { return &ast.Literal{Kind: ast.Integer, Text: strconv.Itoa(n)} }

@@ -15,21 +15,22 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// queryBinder binds a query and its clauses to a logical.Select.
-type queryBinder struct {
+// QueryBinder binds a query and its clauses to a logical.Select.
+type QueryBinder struct {
 	ctx        context.Context
 	config     *Config
-	budget     *Budget
+	budget     *resolve.Budget
 	names      *Resolver
-	privileges *Privileges
+	privileges *resolve.Privileges
 	exprs      *ExprBinder
-	columns    *columnBinder
-	ctes       *cteBinder
-	views      *viewBinder
-	security   *rowSecurityBinder
+	columns    *ColumnBinder
+	ctes       *CTEBinder
+	views      *ViewBinder
+	security   *RowSecurityBinder
 	optimizer  *core.Planner
 
 	// The next two fields save information about the views in FROM, because the locking clause needs it after those
@@ -39,39 +40,39 @@ type queryBinder struct {
 	tableOwnerViews map[*logical.Table]object.OID
 	// inlinedCalls holds the subqueries that replace functions. A locking clause does not apply to them.
 	inlinedCalls []*logical.Subquery
-	expansions   []*expansion // the references to tables with subtables
+	expansions   []*Expansion // the references to tables with subtables
 	// unpopulated is the first materialized view without data that the statement reads, or nil if there is none.
 	unpopulated *catalog.Table
 }
 
-// boundQuery is a fully bound query and the description of its result columns.
-type boundQuery struct {
-	logical    *logical.Select
-	columns    []session.Column
-	at         []ast.Node    // the syntax node of each column, for error positions
-	collations []*derivation // of each column; may be nil
-	domains    checked.Row
+// BoundQuery is a fully bound query and the description of its result columns.
+type BoundQuery struct {
+	Logical    *logical.Select
+	Columns    []session.Column
+	At         []ast.Node    // the syntax node of each column, for error positions
+	Collations []*derivation // of each column; may be nil
+	Domains    checked.Row
 	fromXmin   []int // the columns that are computed from xmin
 }
 
-// outputColumn is a bound item of a select list or RETURNING list.
-type outputColumn struct {
-	x         expr.Expr
-	name      string
+// OutputColumn is a bound item of a select list or RETURNING list.
+type OutputColumn struct {
+	X         expr.Expr
+	Name      string
 	table     object.OID // the source table, if the item is a plain column reference
 	attr      uint16
-	known     checked.Domain
-	fromXmin  bool // see scopeColumn
+	Known     checked.Domain
+	fromXmin  bool // see ScopeColumn
 	collation *derivation
 	at        ast.Node
 	origin    *FromColumn // set for a column of an expanded *, while Bindings are recorded
 }
 
-// selectBuilder accumulates the clauses of a query during binding.
-type selectBuilder struct {
-	from           *fromClause
-	isSetOperation bool // if true, ORDER BY can only name output columns
-	items          []outputColumn
+// SelectBuilder accumulates the clauses of a query during binding.
+type SelectBuilder struct {
+	From           *FromClause
+	IsSetOperation bool // if true, ORDER BY can only name output columns
+	Items          []OutputColumn
 	where          expr.Expr // nil if there is no WHERE clause
 	groups         []expr.Expr
 	groupIndex     expr.PositionMap
@@ -84,9 +85,9 @@ type selectBuilder struct {
 	distinct       bool
 	distinctOn     []expr.Expr
 	limit          *plan.Limit // its input is not set yet; nil without LIMIT and OFFSET
-	aggregates     aggregateCollector
-	windows        windowCollector
-	series         *setReturningCalls // the set-returning functions in the select list, or nil
+	Aggregates     aggregateCollector
+	Windows        windowCollector
+	Series         *SetReturningCalls // the set-returning functions in the select list, or nil
 	with           *withScope         // nil without a WITH clause
 }
 
@@ -100,36 +101,36 @@ type sortKey struct {
 	at         ast.Node
 }
 
-// query binds a query at nesting level l, which is nil at the top level. If the result will be stored in table
+// Query binds a query at nesting level l, which is nil at the top level. If the result will be stored in table
 // columns, the targets argument holds their types. Untyped literals and parameters in the select list then take
 // those types instead of text.
-func (b *queryBinder) query(s *ast.Select, targets []datum.Type, l *queryLevel) (boundQuery, error) {
-	sel, err := b.buildSelect(s, l)
+func (b *QueryBinder) Query(s *ast.Select, targets []datum.Type, l *QueryLevel) (BoundQuery, error) {
+	sel, err := b.BuildSelect(s, l)
 	if err != nil {
-		return boundQuery{}, err
+		return BoundQuery{}, err
 	}
-	if err := resolveItems(sel, targets); err != nil {
-		return boundQuery{}, err
+	if err := ResolveItems(sel, targets); err != nil {
+		return BoundQuery{}, err
 	}
-	return sel.query(), nil
+	return sel.Query(), nil
 }
 
-// buildSelect binds a query, but does not assign types to output columns whose type is still unknown. The caller can
-// do that with resolveItems.
-func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder, error) {
-	if err := b.budget.countNode(); err != nil {
+// BuildSelect binds a query, but does not assign types to output columns whose type is still unknown. The caller can
+// do that with ResolveItems.
+func (b *QueryBinder) BuildSelect(s *ast.Select, l *QueryLevel) (*SelectBuilder, error) {
+	if err := b.budget.CountNode(); err != nil {
 		return nil, err
 	}
 	outerXmin := b.columns.system.enter()
-	sel := &selectBuilder{}
+	sel := &SelectBuilder{}
 	if s.With != nil {
-		defer b.ctes.restoreScope(b.ctes.scope)
-		if err := b.ctes.withClause(s.With, l, sel); err != nil {
+		defer b.ctes.RestoreScope(b.ctes.Scope)
+		if err := b.ctes.WithClause(s.With, l, sel); err != nil {
 			return nil, err
 		}
 	}
-	sel.aggregates.binder = b
-	b.names.bindings().noteSelection(s, sel)
+	sel.Aggregates.Binder = b
+	b.names.Bindings().noteSelection(s, sel)
 	var err error
 	switch {
 	case s.Op != ast.NoSetOp:
@@ -154,13 +155,13 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	if err := b.collateOrder(sel); err != nil {
 		return nil, err
 	}
-	if sel.from.hasRecursiveRef && len(sel.aggregates.calls) > 0 {
+	if sel.From.hasRecursiveRef && len(sel.Aggregates.Calls) > 0 {
 		return nil, pgerror.New(pgerror.InvalidRecursion, "aggregate functions are not allowed in a recursive query's recursive term").At(s.Position())
 	}
 	if err := b.groupBy(s, sel); err != nil {
 		return nil, err
 	}
-	if sel.limit, err = b.limit(s, sel.from.scope); err != nil {
+	if sel.limit, err = b.limit(s, sel.From.Scope); err != nil {
 		return nil, err
 	}
 	if err := checkLockingAllowed(s, sel); err != nil {
@@ -169,18 +170,18 @@ func (b *queryBinder) buildSelect(s *ast.Select, l *queryLevel) (*selectBuilder,
 	if err := b.exprs.markQuery(s, sel); err != nil {
 		return nil, err
 	}
-	if b.names.describing {
+	if b.names.Describing {
 		return sel, nil
 	}
-	return sel, b.locking(s.Locking, sel.from)
+	return sel, b.locking(s.Locking, sel.From)
 }
 
-// query returns the finished query. All clauses must be bound.
-func (sel *selectBuilder) query() boundQuery {
-	q := boundQuery{logical: sel.toLogical(), columns: resultColumns(sel.items), domains: resultDomains(sel.items)}
-	for i := range sel.items {
-		q.at, q.collations = append(q.at, sel.items[i].at), append(q.collations, sel.items[i].collation)
-		if sel.items[i].fromXmin {
+// Query returns the finished query. All clauses must be bound.
+func (sel *SelectBuilder) Query() BoundQuery {
+	q := BoundQuery{Logical: sel.toLogical(), Columns: ResultColumns(sel.Items), Domains: resultDomains(sel.Items)}
+	for i := range sel.Items {
+		q.At, q.Collations = append(q.At, sel.Items[i].at), append(q.Collations, sel.Items[i].collation)
+		if sel.Items[i].fromXmin {
 			q.fromXmin = append(q.fromXmin, i)
 		}
 	}
@@ -188,58 +189,58 @@ func (sel *selectBuilder) query() boundQuery {
 }
 
 // toLogical converts sel to a logical.Select, without the state that was only needed for name resolution.
-func (sel *selectBuilder) toLogical() *logical.Select {
+func (sel *SelectBuilder) toLogical() *logical.Select {
 	q := sel.clausesToLogical()
 	if sel.with == nil || len(sel.with.scoped) == 0 {
 		return q
 	}
-	return sel.aggregates.binder.ctes.enclose(q, sel.with.scoped)
+	return sel.Aggregates.Binder.ctes.enclose(q, sel.with.scoped)
 }
 
 // clausesToLogical is like toLogical, but ignores the WITH clause.
-func (sel *selectBuilder) clausesToLogical() *logical.Select {
+func (sel *SelectBuilder) clausesToLogical() *logical.Select {
 	if sel.outerSort != nil {
 		return sel.outerSort.toLogical(sel)
 	}
 	q := &logical.Select{
-		From: sel.from.rows, Where: sel.where,
-		Grouped: sel.grouped, Groups: sel.groups, Aggregates: sel.aggregates.calls, Sets: sel.sets, Having: sel.having,
+		From: sel.From.Rows, Where: sel.where,
+		Grouped: sel.grouped, Groups: sel.groups, Aggregates: sel.Aggregates.Calls, Sets: sel.sets, Having: sel.having,
 		Distinct: sel.distinct, On: sel.distinctOn, Limit: sel.limit,
 	}
-	for i := range sel.items {
-		q.Output = append(q.Output, logical.Column{Expr: sel.items[i].x, Name: sel.items[i].name})
+	for i := range sel.Items {
+		q.Output = append(q.Output, logical.Column{Expr: sel.Items[i].X, Name: sel.Items[i].Name})
 	}
 	for _, k := range sel.order {
 		q.Order = append(q.Order, logical.SortKey{Column: k.item, Expr: k.x, Descending: k.descending, NullsFirst: k.nullsFirst})
 	}
-	if sel.series != nil {
+	if sel.Series != nil {
 		return sel.withSeries(q)
 	}
 	return sel.addWindowStage(q)
 }
 
 // selectParts binds FROM, the select list, WHERE and HAVING, in PostgreSQL's order.
-func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
+func (b *QueryBinder) selectParts(s *ast.Select, sel *SelectBuilder, l *QueryLevel) error {
 	var err error
-	if sel.from, err = b.from(s.From, l); err != nil {
+	if sel.From, err = b.From(s.From, l); err != nil {
 		return err
 	}
 	if s.Distinct || len(s.GroupBy) > 0 {
-		sel.from.scope.subqueries = map[string]*expr.Subquery{}
+		sel.From.Scope.subqueries = map[string]*expr.Subquery{}
 	}
-	sel.windows.named = s.Windows
-	if err := b.items(s.Items, sel); err != nil {
+	sel.Windows.named = s.Windows
+	if err := b.Items(s.Items, sel); err != nil {
 		return err
 	}
 	if s.Where != nil {
-		if sel.where, err = b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.from.scope, selectsRows: true}); err != nil {
+		if sel.where, err = b.exprs.Condition(s.Where, "WHERE", &ClauseContext{Name: "WHERE", Scope: sel.From.Scope, SelectsRows: true}); err != nil {
 			return err
 		}
 	}
-	b.restrict(sel.from.rows, sel.where)
+	b.Restrict(sel.From.Rows, sel.where)
 	if s.Having != nil {
 		sel.grouped = true
-		p := &ClauseContext{Name: "HAVING", Scope: sel.from.scope, aggregates: &sel.aggregates}
+		p := &ClauseContext{Name: "HAVING", Scope: sel.From.Scope, aggregates: &sel.Aggregates}
 		if sel.having, err = b.exprs.Condition(s.Having, "HAVING", p); err != nil {
 			return err
 		}
@@ -248,87 +249,89 @@ func (b *queryBinder) selectParts(s *ast.Select, sel *selectBuilder, l *queryLev
 }
 
 // clauseContext returns the context for a clause that allows aggregates and window functions.
-func (sel *selectBuilder) clauseContext(clause string) *ClauseContext {
-	return &ClauseContext{Name: clause, Scope: sel.from.scope, aggregates: &sel.aggregates, windows: &sel.windows}
+func (sel *SelectBuilder) clauseContext(clause string) *ClauseContext {
+	return &ClauseContext{Name: clause, Scope: sel.From.Scope, aggregates: &sel.Aggregates, windows: &sel.Windows}
 }
 
-// items binds the select list.
-func (b *queryBinder) items(list []ast.SelectItem, sel *selectBuilder) error {
-	if sel.series == nil {
-		sel.series = &setReturningCalls{}
+// Items binds the select list.
+func (b *QueryBinder) Items(list []ast.SelectItem, sel *SelectBuilder) error {
+	if sel.Series == nil {
+		sel.Series = &SetReturningCalls{}
 	}
 	p := sel.clauseContext("SELECT")
-	p.series = sel.series
+	p.series = sel.Series
 	for _, it := range list {
-		columns, expanded, err := b.exprs.expandStar(it.Expr, p)
+		columns, expanded, err := b.exprs.ExpandStar(it.Expr, p)
 		if err != nil {
 			return err
 		}
 		if expanded {
-			sel.items = append(sel.items, columns...)
+			sel.Items = append(sel.Items, columns...)
 			continue
 		}
-		bound, err := b.item(it, p)
+		bound, err := b.Item(it, p)
 		if err != nil {
 			return err
 		}
-		sel.items = append(sel.items, bound)
+		sel.Items = append(sel.Items, bound)
 	}
-	if len(sel.items) > maxResultColumns {
-		return errTooManyColumns()
+	if len(sel.Items) > MaxResultColumns {
+		return ErrTooManyColumns()
 	}
 	return nil
 }
 
-// maxResultColumns limits the number of output columns, grouping keys and sort keys.
-const maxResultColumns = 1664
+// MaxResultColumns limits the number of output columns, grouping keys and sort keys.
+const MaxResultColumns = 1664
 
-func errTooManyColumns() error {
-	return pgerror.New(pgerror.TooManyColumns, "target lists can have at most %d entries", maxResultColumns)
+// ErrTooManyColumns returns the error for a result with more than MaxResultColumns columns.
+func ErrTooManyColumns() error {
+	return pgerror.New(pgerror.TooManyColumns, "target lists can have at most %d entries", MaxResultColumns)
 }
 
-// item binds one output column.
-func (b *queryBinder) item(it ast.SelectItem, p *ClauseContext) (outputColumn, error) {
+// Item binds one output column.
+func (b *QueryBinder) Item(it ast.SelectItem, p *ClauseContext) (OutputColumn, error) {
 	x, err := b.exprs.Expr(it.Expr, p)
 	if err != nil {
-		return outputColumn{}, err
+		return OutputColumn{}, err
 	}
-	out := outputColumn{x: x, name: it.Name(), at: it.Expr, collation: b.exprs.collations.last, known: b.columns.domains.of(x)}
+	out := OutputColumn{X: x, Name: it.Name(), at: it.Expr, collation: b.exprs.collations.last, Known: b.columns.Domains.Of(x)}
 	if ref, ok := it.Expr.(*ast.ColumnRef); ok && p.Scope != nil {
 		if c, _, err := b.columns.findColumn(p.Scope, ref); err == nil {
-			out.table, out.attr = c.table, c.attr
+			out.table, out.attr = c.table, c.Attr
 		}
 	}
 	return out, nil
 }
 
-// resolveItems assigns a type to each output column whose type is still unknown: the corresponding type in targets,
+// ResolveItems assigns a type to each output column whose type is still unknown: the corresponding type in targets,
 // or else text.
-func resolveItems(sel *selectBuilder, targets []datum.Type) error {
-	for i := range sel.items {
+func ResolveItems(sel *SelectBuilder, targets []datum.Type) error {
+	for i := range sel.Items {
 		var err error
-		if i < len(targets) && sel.items[i].x.Type() == datum.Unknown {
-			if sel.items[i].x, err = expr.Coerce(sel.items[i].x, targets[i], expr.Assignment); err != nil {
-				return At(err, sel.items[i].at)
+		if i < len(targets) && sel.Items[i].X.Type() == datum.Unknown {
+			if sel.Items[i].X, err = expr.Coerce(sel.Items[i].X, targets[i], expr.Assignment); err != nil {
+				return resolve.At(err, sel.Items[i].at)
 			}
 		}
-		if sel.items[i].x, err = expr.ResolveUnknown(sel.items[i].x); err != nil {
-			return At(err, sel.items[i].at)
+		if sel.Items[i].X, err = expr.ResolveUnknown(sel.Items[i].X); err != nil {
+			return resolve.At(err, sel.Items[i].at)
 		}
 	}
 	return nil
 }
 
-func resultColumns(items []outputColumn) []session.Column {
+// ResultColumns describes output columns to the client.
+func ResultColumns(items []OutputColumn) []session.Column {
 	columns := make([]session.Column, len(items))
 	for i, it := range items {
-		columns[i] = session.Column{Name: it.name, Type: it.x.Type(), Table: uint32(it.table), Position: it.attr}
+		columns[i] = session.Column{Name: it.Name, Type: it.X.Type(), Table: uint32(it.table), Position: it.attr}
 	}
 	return columns
 }
 
 // limit binds LIMIT and OFFSET. It returns nil if the query has neither.
-func (b *queryBinder) limit(s *ast.Select, sc *Scope) (*plan.Limit, error) {
+func (b *QueryBinder) limit(s *ast.Select, sc *Scope) (*plan.Limit, error) {
 	if s.Limit == nil && s.Offset == nil {
 		return nil, nil
 	}
@@ -354,37 +357,37 @@ func (b *ExprBinder) rowCount(e ast.Expr, clause string, sc *Scope) (expr.Expr, 
 		return nil, err
 	}
 	if !expr.CanCoerce(x.Type(), datum.Int8, expr.Assignment) {
-		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, x.Type()).At(startPosition(e))
+		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of %s must be type bigint, not type %s", clause, x.Type()).At(resolve.StartPosition(e))
 	}
 	x, err = expr.Coerce(x, datum.Int8, expr.Assignment)
-	return x, At(err, e)
+	return x, resolve.At(err, e)
 }
 
 // valuesSource binds VALUES (..), (..) as a query.
-func (b *queryBinder) valuesSource(s *ast.Select, sel *selectBuilder, l *queryLevel) error {
+func (b *QueryBinder) valuesSource(s *ast.Select, sel *SelectBuilder, l *QueryLevel) error {
 	var collations []*derivation
 	rows, types, err := b.valuesRows(s.Values, l, &collations)
 	if err != nil {
 		return err
 	}
-	r := &scopeRelation{name: "*VALUES*"}
+	r := &ScopeRelation{Name: "*VALUES*"}
 	first := b.optimizer.NewColumnIDs(len(types))
 	for i, t := range types {
 		if d := collations[i]; d != nil && d.explicit && d.conflict != nil {
-			return At(b.exprs.collations.mismatch(d), s)
+			return resolve.At(b.exprs.collations.mismatch(d), s)
 		}
-		c := scopeColumn{name: "column" + strconv.Itoa(i+1), typ: t, index: first + i, collation: collations[i].asColumn()}
-		c.known = commonDomain(rows, func(row []expr.Expr) checked.Domain { return b.columns.domains.of(row[i]) })
-		r.columns = append(r.columns, c)
-		sel.items = append(sel.items, outputColumn{x: expr.NewColumn(c.index, t, c.name), name: c.name, at: s, collation: c.collation, known: c.known})
+		c := ScopeColumn{Name: "column" + strconv.Itoa(i+1), Typ: t, Index: first + i, Collation: collations[i].AsColumn()}
+		c.Known = CommonDomain(rows, func(row []expr.Expr) checked.Domain { return b.columns.Domains.Of(row[i]) })
+		r.Columns = append(r.Columns, c)
+		sel.Items = append(sel.Items, OutputColumn{X: expr.NewColumn(c.Index, t, c.Name), Name: c.Name, at: s, collation: c.Collation, Known: c.Known})
 	}
-	sel.from = &fromClause{scope: &Scope{relations: []*scopeRelation{r}, level: l}, rows: &logical.ComputedRows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
+	sel.From = &FromClause{Scope: &Scope{Relations: []*ScopeRelation{r}, level: l}, Rows: &logical.ComputedRows{Base: first, Stage: &plan.Values{Rows: rows, Columns: len(types)}}}
 	return nil
 }
 
 // valuesRows binds the rows of a VALUES list, which must have equal lengths, and coerces each column to a common
 // type. It stores the derivation of each column in collations.
-func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel, collations *[]*derivation) ([][]expr.Expr, []datum.Type, error) {
+func (b *QueryBinder) valuesRows(list [][]ast.Expr, l *QueryLevel, collations *[]*derivation) ([][]expr.Expr, []datum.Type, error) {
 	rows := make([][]expr.Expr, len(list))
 	p := &ClauseContext{Name: "VALUES", Scope: &Scope{level: l}}
 	list = slices.Clone(list)
@@ -406,7 +409,7 @@ func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel, collations *[
 			if len(l) > 0 {
 				n = l[0]
 			}
-			return nil, nil, At(pgerror.New(pgerror.SyntaxError, "VALUES lists must all be the same length"), n)
+			return nil, nil, resolve.At(pgerror.New(pgerror.SyntaxError, "VALUES lists must all be the same length"), n)
 		}
 	}
 	types := make([]datum.Type, len(list[0]))
@@ -421,14 +424,14 @@ func (b *queryBinder) valuesRows(list [][]ast.Expr, l *queryLevel, collations *[
 			for i := range list {
 				column[i] = list[i][c]
 			}
-			return nil, nil, At(withMismatchPosition(err, seen, column), list[0][c])
+			return nil, nil, resolve.At(resolve.WithMismatchPosition(err, seen, column), list[0][c])
 		}
 		for i := range rows {
 			if err := b.budget.Interrupted(); err != nil {
 				return nil, nil, err
 			}
 			if rows[i][c], err = expr.Coerce(rows[i][c], t, expr.Implicit); err != nil {
-				return nil, nil, At(err, list[i][c])
+				return nil, nil, resolve.At(err, list[i][c])
 			}
 		}
 		types[c] = t

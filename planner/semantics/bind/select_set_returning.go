@@ -17,10 +17,10 @@ const maxSeries = 64
 // other placeholder columns.
 const seriesBase = groupingBase << 1
 
-// setReturningCalls collects the set-returning functions of a select list. They are evaluated in lockstep, as in
+// SetReturningCalls collects the set-returning functions of a select list. They are evaluated in lockstep, as in
 // ROWS FROM. Their output is joined laterally to each row of FROM, or to each row of the grouped result.
-type setReturningCalls struct {
-	levels []*setReturningLevel
+type SetReturningCalls struct {
+	Levels []*setReturningLevel
 	// afterGrouping is true if the functions are evaluated after grouping and window functions.
 	afterGrouping bool
 	// afterDistinct is true if they are also evaluated after DISTINCT ON.
@@ -39,7 +39,7 @@ type setReturningLevel struct {
 
 // column binds a set-returning function call in a select list and returns the placeholder column for its values.
 // For a function with several output columns, it returns a row of placeholders.
-func (s *setReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (s *SetReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	list, err := b.series(call, p)
 	if err != nil {
 		return nil, err
@@ -48,17 +48,17 @@ func (s *setReturningCalls) column(b *ExprBinder, call *ast.Call, p *ClauseConte
 }
 
 // add is the second half of column. list holds the series of the bound call.
-func (s *setReturningCalls) add(b *ExprBinder, list []*plan.Series, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
+func (s *SetReturningCalls) add(b *ExprBinder, list []*plan.Series, call *ast.Call, p *ClauseContext) (expr.Expr, error) {
 	at := 0
-	for n, step := range s.levels {
+	for n, step := range s.Levels {
 		if slices.ContainsFunc(list, func(f *plan.Series) bool { return slices.ContainsFunc(f.Args, step.usedBy) }) {
 			at = n + 1
 		}
 	}
-	if at == len(s.levels) {
-		s.levels = append(s.levels, &setReturningLevel{base: seriesBase + b.optimizer.NewColumnIDs(maxSeries)})
+	if at == len(s.Levels) {
+		s.Levels = append(s.Levels, &setReturningLevel{base: seriesBase + b.optimizer.NewColumnIDs(maxSeries)})
 	}
-	step := s.levels[at]
+	step := s.Levels[at]
 	columns := make([]expr.Expr, len(list))
 	for i, f := range list {
 		n := -1
@@ -104,8 +104,8 @@ func (s *setReturningLevel) usedBy(x expr.Expr) bool {
 	return false
 }
 
-func (s *setReturningCalls) usedBy(x expr.Expr) bool {
-	return slices.ContainsFunc(s.levels, func(step *setReturningLevel) bool { return step.usedBy(x) })
+func (s *SetReturningCalls) usedBy(x expr.Expr) bool {
+	return slices.ContainsFunc(s.Levels, func(step *setReturningLevel) bool { return step.usedBy(x) })
 }
 
 // isVolatile reports whether a function may return other rows for the same input row.
@@ -117,8 +117,8 @@ func (s *setReturningLevel) isVolatile() bool {
 }
 
 // each calls f for every argument of every function.
-func (s *setReturningCalls) each(f func(*expr.Expr) error) error {
-	for _, step := range s.levels {
+func (s *SetReturningCalls) each(f func(*expr.Expr) error) error {
+	for _, step := range s.Levels {
 		for _, series := range step.rows {
 			for i := range series.Args {
 				if err := f(&series.Args[i]); err != nil {
@@ -133,16 +133,16 @@ func (s *setReturningCalls) each(f func(*expr.Expr) error) error {
 // placeSeries decides when the set-returning functions are evaluated. They are joined directly to the rows of FROM
 // if the query has no grouping or window functions, or if it groups by their results. Otherwise they are evaluated
 // after grouping and window functions. So are volatile ones, which must run once for each row that passes WHERE.
-func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
-	series := sel.series
+func (sel *SelectBuilder) placeSeries(s *ast.Select, grouped bool) error {
+	series := sel.Series
 	if series == nil {
 		return nil
 	}
 	sel.keepEffectsInOrder()
-	perRow := !sel.from.noFrom && slices.ContainsFunc(series.levels, (*setReturningLevel).isVolatile)
+	perRow := !sel.From.noFrom && slices.ContainsFunc(series.Levels, (*setReturningLevel).isVolatile)
 	switch {
-	case len(series.levels) == 0:
-		sel.series = nil
+	case len(series.Levels) == 0:
+		sel.Series = nil
 		return nil
 	case len(sel.distinctOn) > 0 && len(s.OrderBy) > 0 && !slices.ContainsFunc(sel.order, func(k sortKey) bool { return series.usedBy(k.expr(sel)) }):
 		if slices.ContainsFunc(sel.groups, series.usedBy) {
@@ -151,12 +151,12 @@ func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 		series.afterGrouping, series.afterDistinct = true, true
 		return nil
 	case !slices.ContainsFunc(sel.groups, series.usedBy):
-		series.afterGrouping = grouped || len(sel.windows.calls) > 0 || perRow
+		series.afterGrouping = grouped || len(sel.Windows.Calls) > 0 || perRow
 		return nil
 	case perRow:
 		return pgerror.NotSupported("a volatile set-returning function in GROUP BY").At(s.Position())
 	}
-	for _, step := range series.levels {
+	for _, step := range series.Levels {
 		for n := range step.rows {
 			if !slices.ContainsFunc(sel.groups, func(x expr.Expr) bool {
 				c, ok := x.(*expr.Column)
@@ -171,23 +171,23 @@ func (sel *selectBuilder) placeSeries(s *ast.Select, grouped bool) error {
 
 // keepEffectsInOrder moves the items with effects into the last level, if they precede its functions in the select list. Otherwise
 // they would run after the functions, so that f would miss the setting in "SELECT set_config(...), f()".
-func (sel *selectBuilder) keepEffectsInOrder() {
-	if len(sel.series.levels) == 0 {
+func (sel *SelectBuilder) keepEffectsInOrder() {
+	if len(sel.Series.Levels) == 0 {
 		return
 	}
-	last := sel.series.levels[len(sel.series.levels)-1]
+	last := sel.Series.Levels[len(sel.Series.Levels)-1]
 	if !last.seesEffects() {
 		return
 	}
-	first := slices.IndexFunc(sel.items, func(it outputColumn) bool { return last.usedBy(it.x) })
+	first := slices.IndexFunc(sel.Items, func(it OutputColumn) bool { return last.usedBy(it.X) })
 	for i := 0; i < first && len(last.rows) < maxSeries; i++ {
-		it := &sel.items[i]
-		hasEffect := expr.HasVolatileSessionCall(it.x) && expr.VolatilityOf(it.x) == expr.Volatile
+		it := &sel.Items[i]
+		hasEffect := expr.HasVolatileSessionCall(it.X) && expr.VolatilityOf(it.X) == expr.Volatile
 		if !hasEffect || sel.isKey(i) {
 			continue
 		}
-		each := &plan.Series{Kind: plan.EachRow, Args: []expr.Expr{it.x}, Type: it.x.Type()}
-		it.x = expr.NewColumn(last.base+len(last.rows), each.Type, it.name)
+		each := &plan.Series{Kind: plan.EachRow, Args: []expr.Expr{it.X}, Type: it.X.Type()}
+		it.X = expr.NewColumn(last.base+len(last.rows), each.Type, it.Name)
 		last.rows = append(last.rows, each)
 	}
 }
@@ -201,29 +201,29 @@ func (s *setReturningLevel) seesEffects() bool {
 
 // isKey reports whether the query groups, sorts or deduplicates by an item. Such an item is computed before the set-returning
 // functions.
-func (sel *selectBuilder) isKey(item int) bool {
-	same := func(x expr.Expr) bool { return expr.Same(x, sel.items[item].x) }
+func (sel *SelectBuilder) isKey(item int) bool {
+	same := func(x expr.Expr) bool { return expr.Same(x, sel.Items[item].X) }
 	return slices.ContainsFunc(sel.groups, same) || slices.ContainsFunc(sel.distinctOn, same) ||
 		slices.ContainsFunc(sel.order, func(k sortKey) bool { return k.item == item })
 }
 
 // withSeries returns q with the output of the set-returning functions joined in.
-func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
-	b := sel.aggregates.binder
-	if !sel.series.afterGrouping {
+func (sel *SelectBuilder) withSeries(q *logical.Select) *logical.Select {
+	b := sel.Aggregates.Binder
+	if !sel.Series.afterGrouping {
 		number := func(i int) int { return i &^ seriesBase }
 		out, err := q.RenumberColumns(nil, number)
 		if err != nil { // not expected: renumbering does not deepen expressions
 			return q
 		}
-		if out.From = q.From; sel.from.noFrom {
+		if out.From = q.From; sel.From.noFrom {
 			out.From = nil
 		}
-		out.From = sel.series.join(b.columns, out.From, number)
+		out.From = sel.Series.join(b.columns, out.From, number)
 		return sel.addWindowStage(out)
 	}
 	inner, outer := splitAfterGrouping(q)
-	if sel.series.afterDistinct {
+	if sel.Series.afterDistinct {
 		inner.Distinct, inner.On, outer.Distinct, outer.On = true, q.On, false, nil
 		for _, k := range sel.order {
 			inner.Order = append(inner.Order, logical.SortKey{Column: -1, Expr: k.expr(sel), Descending: k.descending, NullsFirst: k.nullsFirst})
@@ -231,19 +231,19 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 	}
 	s := querySplitter{sel: sel, inner: inner, columns: map[int]int{}, end: seriesBase}
 	s.each(outer, s.projectColumns)
-	_ = sel.series.each(func(x *expr.Expr) error {
+	_ = sel.Series.each(func(x *expr.Expr) error {
 		s.projectColumns(x)
 		return nil
 	})
 	s.ensureOutput()
 	clock, err := expr.NewFunction("clock_timestamp")
-	perRow := err == nil && slices.ContainsFunc(sel.series.levels, (*setReturningLevel).isVolatile)
+	perRow := err == nil && slices.ContainsFunc(sel.Series.Levels, (*setReturningLevel).isVolatile)
 	if perRow {
 		inner.Output = append(inner.Output, logical.Column{Expr: clock, Name: "row"})
 	}
 	from := &logical.Subquery{Base: b.optimizer.NewColumnIDs(len(inner.Output)), Query: sel.addWindowStage(inner)}
 	if perRow {
-		sel.series.trigger = expr.NewColumn(from.Base+len(inner.Output)-1, clock.Type(), "row")
+		sel.Series.trigger = expr.NewColumn(from.Base+len(inner.Output)-1, clock.Type(), "row")
 	}
 	number := func(i int) int {
 		if i >= seriesBase {
@@ -252,14 +252,14 @@ func (sel *selectBuilder) withSeries(q *logical.Select) *logical.Select {
 		return from.Base + s.columns[i]
 	}
 	s.each(outer, func(x *expr.Expr) { *x = s.renumber(*x, number) })
-	outer.From = sel.series.join(b.columns, from, number)
+	outer.From = sel.Series.join(b.columns, from, number)
 	return outer
 }
 
 // join adds a lateral join of the functions' output to the relation from, which is nil if the query has no FROM
 // clause. The number callback maps the columns in the functions' arguments to their final column numbers.
-func (s *setReturningCalls) join(b *columnBinder, from logical.Relation, number func(int) int) logical.Relation {
-	for _, step := range s.levels {
+func (s *SetReturningCalls) join(b *ColumnBinder, from logical.Relation, number func(int) int) logical.Relation {
+	for _, step := range s.Levels {
 		outer := &outerRefs{lateral: true}
 		list := make([]*plan.Series, len(step.rows))
 		for i, f := range step.rows {

@@ -10,11 +10,12 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// setReturning reports whether e calls a set-returning function.
-func setReturning(e *ast.Call) bool {
+// SetReturning reports whether e calls a set-returning function.
+func SetReturning(e *ast.Call) bool {
 	if bundled.SetFunction(e.Name) != nil { // ExprBinder.series checks the schema
 		return true
 	}
@@ -157,7 +158,7 @@ func (b *ExprBinder) unnestArrayEquivalents(call *ast.Call, args []expr.Expr, fu
 			array, err = b.collations.withCType(b.collations.inputs, array)
 		}
 		if err != nil {
-			return nil, withErrorPosition(err, call, call.Args)
+			return nil, resolve.WithErrorPosition(err, call, call.Args)
 		}
 		s, err := unnestSeries(call, array)
 		if err != nil {
@@ -188,10 +189,10 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		return b.unnestArrayEquivalents(call, args, functions)
 	}
 	if f := bundled.SetFunction(call.Name); f != nil {
-		if !b.names.hasFunction(call) {
+		if !b.Names.HasFunction(call) {
 			return nil, undefinedFunctionError(call.Schema+"."+call.Name, call, args)
 		}
-		if err := b.config.Catalog.Cluster.Require(bundled.Named(bundled.OfFunction(f.Name)).Feature, "function %s", f.Name); err != nil {
+		if err := b.Config.Catalog.Cluster.Require(bundled.Named(bundled.OfFunction(f.Name)).Feature, "function %s", f.Name); err != nil {
 			return nil, err
 		}
 		return b.unnestArrayEquivalents(call, args, f.Arrays)
@@ -204,7 +205,7 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 	case "check_table":
 		lines, err := expr.NewFunction(plan.VirtualSchema+"."+call.Name, args...)
 		if err != nil {
-			return nil, withErrorPosition(err, call, call.Args)
+			return nil, resolve.WithErrorPosition(err, call, call.Args)
 		}
 		return one(unnestSeries(call, lines))
 	case "json_populate_recordset", "jsonb_populate_recordset":
@@ -228,7 +229,7 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		}
 		count, err := expr.NewFunction("cardinality", args[0])
 		if err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 		places, err := generateSeries(call, []expr.Expr{expr.NewConst(datum.NewInt(1), datum.Int4), count})
 		return []*plan.Series{values, places}, err
@@ -242,22 +243,22 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		}
 		names, err := expr.NewFunction("pg_listening_channels.all")
 		if err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 		return one(unnestSeries(call, names))
 	case "pg_options_to_table", "aclexplode", "pg_identify_object", "pg_partition_ancestors", "pg_partition_tree":
 		fields := outputColumnNames(call)
-		if strings.HasPrefix(call.Name, "pg_partition") && !b.config.Catalog.Cluster.Has(format.Subtables) { // psql calls them for any table
+		if strings.HasPrefix(call.Name, "pg_partition") && !b.Config.Catalog.Cluster.Has(format.Subtables) { // psql calls them for any table
 			return emptySeries([]datum.Type{datum.RegClass, datum.RegClass, datum.Bool, datum.Int4}[:len(fields)]...), nil
 		}
 		list := make([]*plan.Series, len(fields))
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)
 			if err == nil && !part.Type().IsArray() { // a scalar result yields a single row
-				part, err = expr.NewArray(b.ctx, part)
+				part, err = expr.NewArray(b.Ctx, part)
 			}
 			if err != nil {
-				return nil, withErrorPosition(err, call, call.Args)
+				return nil, resolve.WithErrorPosition(err, call, call.Args)
 			}
 			if list[i], err = unnestSeries(call, part); err != nil {
 				return nil, err
@@ -301,10 +302,10 @@ func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list [
 			}
 		}
 		if err == nil && !part.Type().IsArray() {
-			part, err = expr.NewArray(b.ctx, part)
+			part, err = expr.NewArray(b.Ctx, part)
 		}
 		if err != nil {
-			return nil, withErrorPosition(err, call, call.Args)
+			return nil, resolve.WithErrorPosition(err, call, call.Args)
 		}
 		s, err := unnestSeries(call, part)
 		if err != nil {
@@ -322,15 +323,15 @@ func (b *ExprBinder) controlSystemSeries(call *ast.Call, args []expr.Expr) ([]*p
 	if len(args) > 0 {
 		return nil, undefinedFunctionError(call.Name, call, args)
 	}
-	if err := b.config.Catalog.Cluster.Require(format.TransactionIDs, "function %s", call.Name); err != nil {
+	if err := b.Config.Catalog.Cluster.Require(format.TransactionIDs, "function %s", call.Name); err != nil {
 		return nil, err
 	}
 	id, err := expr.NewFunction("pg_control_system.system_identifier")
 	if err == nil {
-		id, err = expr.NewArray(b.ctx, id)
+		id, err = expr.NewArray(b.Ctx, id)
 	}
 	if err != nil {
-		return nil, At(err, call)
+		return nil, resolve.At(err, call)
 	}
 	list := emptySeries(datum.Int4, datum.Int4, datum.Int8, datum.TimestampTZ) // a short series is padded with NULL
 	list[2], err = unnestSeries(call, id)
@@ -342,7 +343,7 @@ func unnestSeries(call *ast.Call, array expr.Expr) (*plan.Series, error) {
 	if call.Name == "unnest" && array.Type().IsMultirange() {
 		var err error
 		if array, err = expr.NewFunction("unnest.ranges", array); err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 	}
 	t := array.Type()
@@ -376,7 +377,7 @@ func generateSubscripts(call *ast.Call, array, dimension expr.Expr) (*plan.Serie
 	for i, name := range [...]string{"array_lower", "array_upper"} {
 		var err error
 		if ends[i], err = expr.NewFunction(name, array, dimension); err != nil {
-			return nil, withErrorPosition(err, call, call.Args)
+			return nil, resolve.WithErrorPosition(err, call, call.Args)
 		}
 	}
 	return generateSeries(call, ends)
@@ -392,7 +393,7 @@ func generateSubscriptsReversible(call *ast.Call, array, dimension, reverse expr
 		return nil, undefinedFunctionError(call.Name, call, []expr.Expr{array, dimension, reverse})
 	}
 	if reverse, err = expr.Coerce(reverse, datum.Bool, expr.Implicit); err != nil {
-		return nil, At(err, call)
+		return nil, resolve.At(err, call)
 	}
 	number := func(n int64) expr.Expr { return expr.NewConst(datum.NewInt(n), datum.Int4) }
 	up, down := []expr.Expr{s.Args[0], s.Args[1], number(1)}, []expr.Expr{s.Args[1], s.Args[0], number(-1)}
@@ -400,7 +401,7 @@ func generateSubscriptsReversible(call *ast.Call, array, dimension, reverse expr
 	for i := range up {
 		ways := []expr.When{{Cond: expr.NewBool(true), Then: down[i]}, {Cond: expr.NewBool(false), Then: up[i]}}
 		if s.Args[i], err = expr.NewCase(reverse, ways, nil); err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 	}
 	return s, nil
@@ -436,7 +437,7 @@ func generateSeries(call *ast.Call, args []expr.Expr) (*plan.Series, error) {
 			}
 			var err error
 			if args[i], err = expr.Coerce(args[i], to, expr.Implicit); err != nil {
-				return nil, withErrorPosition(err, call, call.Args)
+				return nil, resolve.WithErrorPosition(err, call, call.Args)
 			}
 		}
 		return &plan.Series{Kind: plan.GenerateSeries, Args: args, Type: t}, nil

@@ -11,43 +11,21 @@ import (
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// BodyStatement binds a statement of the standard body of a new routine.
-func (b *Binder) BodyStatement(r *catalog.Routine, text string) (*Bindings, error) {
-	stmt, err := b.views.parse(catalog.AsQuery(text))
-	if err != nil {
-		return nil, WithoutPosition(err)
-	}
-	c := b.Config
-	c.Params, c.NoRowSecurity, c.Routine = nil, false, bodyScope(c.Catalog, r, r.Name)
-	separate := New(b.Context, c)
-	n := newRecordingNames(&catalog.Table{Name: r.Name})
-	n.inRoutine, separate.Names.stored = true, n
-	m := separate.record(stmt, n)
-	m.Returns = catalog.AsQuery(text) != text
-	if _, err := separate.Statement(b.Context, stmt); err != nil {
-		return nil, WithoutPosition(err)
-	}
-	n.noteColumns(separate.Privileges.required)
-	m.omitUnnamedKeys()
-	b.Privileges.requireSchemasOf(separate.Privileges.required)
-	return m, nil
-}
-
-// enterBodyStatement parses a statement of a standard body with the current names of its objects, and switches the
+// EnterBodyStatement parses a statement of a standard body with the current names of its objects, and switches the
 // binder to the names and settings that the statement was stored with.
-func (b *Binder) enterBodyStatement(v *catalog.View) (ast.Statement, error) {
-	format, err := b.views.formatOf(v)
+func (b *Binder) EnterBodyStatement(v *catalog.View) (ast.Statement, error) {
+	format, err := b.Views.FormatOf(v)
 	if err != nil {
 		return nil, err
 	}
-	b.Names.stored, b.Exprs.literals = b.Names.namesOf(v), expr.NewLiteralParser(format)
-	b.Names.stored.inRoutine = true
-	return b.views.parse(catalog.AsQuery(v.Query(b.Config.Catalog)))
+	b.Names.Stored, b.Exprs.Literals = b.Names.NamesOf(v), expr.NewLiteralParser(format)
+	b.Names.Stored.InRoutine = true
+	return b.Views.Parse(catalog.AsQuery(v.Query(b.Config.Catalog)))
 }
 
-// bodyScope returns the scope of the standard body of a routine that is not running. label is the name that qualifies its
+// BodyScope returns the scope of the standard body of a routine that is not running. label is the name that qualifies its
 // arguments.
-func bodyScope(snap *catalog.Snapshot, r *catalog.Routine, label string) *RoutineScope {
+func BodyScope(snap *catalog.Snapshot, r *catalog.Routine, label string) *RoutineScope {
 	inputs := slices.DeleteFunc(slices.Clone(r.Args), func(a catalog.RoutineArg) bool { return !a.Mode.IsInput() })
 	return &RoutineScope{Variables: &declaredArguments{snap, label, inputs}, Conflict: routine.UseColumn}
 }

@@ -13,7 +13,7 @@ import (
 // The sampled values are omitted if row-level security or a security_barrier view hides rows of t from the
 // statement. The optimizer evaluates the statement's conditions on those values, and EXPLAIN shows the resulting
 // estimates, so a client could otherwise probe for the values in hidden rows.
-func (b *rowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
+func (b *RowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
 	if b.config.Statistics == nil {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (b *rowSecurityBinder) statistics(t *catalog.Table) *statistics.Table {
 }
 
 // belowBarrier reports whether a security_barrier view of the statement reads t, directly or through other views.
-func (b *rowSecurityBinder) belowBarrier(t *catalog.Table) bool {
+func (b *RowSecurityBinder) belowBarrier(t *catalog.Table) bool {
 	var seen map[object.OID]bool
 	var reads func(view *catalog.Table) bool
 	reads = func(view *catalog.Table) bool {
@@ -46,7 +46,8 @@ func (b *rowSecurityBinder) belowBarrier(t *catalog.Table) bool {
 		}
 		return false
 	}
-	return slices.ContainsFunc(b.names.tables, func(v *catalog.Table) bool { return isBarrier(v) && reads(v) })
+	return slices.ContainsFunc(b.names.Tables, func(v *catalog.Table) bool { return IsBarrier(v) && reads(v) })
 }
 
-func isBarrier(t *catalog.Table) bool { return t.IsView() && t.View.Barrier }
+// IsBarrier reports whether t is a view with the option security_barrier.
+func IsBarrier(t *catalog.Table) bool { return t.IsView() && t.View.Barrier }

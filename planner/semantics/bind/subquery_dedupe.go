@@ -11,14 +11,14 @@ import (
 // dedupe returns the same expression for syntactically identical correlated subqueries in a query with
 // GROUP BY or DISTINCT. This lets a subquery in the select list match its copy in GROUP BY or ORDER BY. x and err
 // are the results of binding e.
-func (b *subqueryBinder) dedupe(e ast.Expr, p *ClauseContext, x expr.Expr, err error) (expr.Expr, error) {
+func (b *SubqueryBinder) dedupe(e ast.Expr, p *ClauseContext, x expr.Expr, err error) (expr.Expr, error) {
 	q, ok := x.(*expr.Subquery)
 	if err != nil || !ok || p.Scope == nil || p.Scope.subqueries == nil || p.Name == "WHERE" || !readsOnlyInputColumns(q) {
 		return x, err
 	}
 	key := string(appendTree(nil, reflect.ValueOf(e)))
 	if first := p.Scope.subqueries[key]; first != nil {
-		b.markRepeated(first)
+		b.MarkRepeated(first)
 		return first, nil
 	}
 	p.Scope.subqueries[key] = q
@@ -38,11 +38,11 @@ func readsOnlyInputColumns(x expr.Expr) bool {
 	return len(used) > 0
 }
 
-// markRepeated informs the optimizer that the subqueries in x may occur in several places in the statement.
-func (b *subqueryBinder) markRepeated(x expr.Expr) {
+// MarkRepeated informs the optimizer that the subqueries in x may occur in several places in the statement.
+func (b *SubqueryBinder) MarkRepeated(x expr.Expr) {
 	expr.Walk(x, func(x expr.Expr) bool {
 		if q, ok := x.(*expr.Subquery); ok {
-			b.optimizer.MarkSubqueryRepeated(q.Number)
+			b.Optimizer.MarkSubqueryRepeated(q.Number)
 		}
 		return true
 	})

@@ -13,9 +13,9 @@ import (
 
 // queryAsList binds left IN (VALUES ...) and left IN (SELECT unnest(...)) like a list, which can select keys and partial indexes.
 // It returns nil unless q only lists constants and parameters.
-func (b *subqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.Expr {
+func (b *SubqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.Expr {
 	from, ok := q.From.(*logical.ComputedRows)
-	if !ok || len(left) != len(q.Output) || !returnsRowsOf(q, from) || !b.optimizer.Rules.Enabled(rule.SubqueryAsList) {
+	if !ok || len(left) != len(q.Output) || !returnsRowsOf(q, from) || !b.Optimizer.Rules.Enabled(rule.SubqueryAsList) {
 		return nil
 	}
 	if !slices.ContainsFunc(left, expr.HasColumns) || slices.ContainsFunc(left, isUnlistable) {
@@ -35,7 +35,7 @@ func (b *subqueryBinder) queryAsList(left []expr.Expr, q *logical.Select) expr.E
 			x, err = expr.NewAnyAll(left[0], "=", x, false)
 		}
 	case *plan.Series:
-		if s.Kind == plan.Unnest && len(left) == 1 && !isUnlistable(q.Output[0].Expr) && normalize.IsShortArray(b.optimizer, s.Args[0]) {
+		if s.Kind == plan.Unnest && len(left) == 1 && !isUnlistable(q.Output[0].Expr) && normalize.IsShortArray(b.Optimizer, s.Args[0]) {
 			x, err = expr.NewAnyAll(left[0], "=", s.Args[0], false)
 		}
 	}

@@ -10,13 +10,13 @@ import (
 // parentRow converts a row of a subtable to the row type of its parent. It returns nil if x has another type. It also does so if x
 // is volatile, because each field evaluates it again.
 func (b *ExprBinder) parentRow(x expr.Expr) (expr.Expr, error) {
-	t := b.config.Catalog.TableOfRow(x.Type())
+	t := b.Config.Catalog.TableOfRow(x.Type())
 	if t == nil || t.Subtable == nil || x.Type().IsArray() || expr.VolatilityOf(x) == expr.Volatile || expr.HasSubquery(x) {
 		return nil, nil
 	}
-	to := b.config.Catalog.ParentOf(t).RowType()
-	own, wanted := b.rowTypes.fields(x.Type()), b.rowTypes.fields(to)
-	if err := b.budget.countCopies(x, len(wanted.Names)+1); err != nil {
+	to := b.Config.Catalog.ParentOf(t).RowType()
+	own, wanted := b.RowTypes.Fields(x.Type()), b.RowTypes.Fields(to)
+	if err := b.Budget.CountCopies(x, len(wanted.Names)+1); err != nil {
 		return nil, err
 	}
 	fields := make([]expr.Expr, len(wanted.Names))

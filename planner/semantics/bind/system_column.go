@@ -30,34 +30,34 @@ type tableRowRef struct {
 }
 
 // column returns the expression that computes one of PostgreSQL's system columns.
-func (t *tableRowRef) column(c *scopeColumn) expr.Expr {
-	switch c.name {
+func (t *tableRowRef) column(c *ScopeColumn) expr.Expr {
+	switch c.Name {
 	case "ctid":
 		key := make([]expr.Expr, len(t.OwnKey()))
 		for i, k := range t.OwnKey() {
 			key[i] = expr.NewColumn(t.base+k, t.Columns[k].Type, t.Columns[k].Name)
 		}
-		return mustFunction("row_key", key...)
+		return MustFunction("row_key", key...)
 	case "xmin":
 		return t.xmin()
 	case "tableoid":
 		return expr.NewConst(datum.NewInt(int64(t.OID)), datum.OID)
 	}
-	return expr.NewConst(datum.NewInt(0), c.typ)
+	return expr.NewConst(datum.NewInt(0), c.Typ)
 }
 
 // xmin returns the expression that computes command.XID of the row's revision.
 func (t *tableRowRef) xmin() expr.Expr {
 	revision := &catalog.SystemColumns[catalog.RevisionColumn]
 	column := expr.NewColumn(t.base+len(t.Columns)+catalog.RevisionColumn, revision.Type, revision.Name)
-	remainder := mustFunction("int8mod", column, expr.NewConst(datum.NewInt(command.XIDModulus), datum.Int8))
-	return mustFunction("row_version", mustFunction("int8pl", remainder, expr.NewConst(datum.NewInt(command.FirstXID), datum.Int8)))
+	remainder := MustFunction("int8mod", column, expr.NewConst(datum.NewInt(command.XIDModulus), datum.Int8))
+	return MustFunction("row_version", MustFunction("int8pl", remainder, expr.NewConst(datum.NewInt(command.FirstXID), datum.Int8)))
 }
 
-// upsertXmax returns the expression for xmax in the RETURNING list of an upsert. It is 0 if the row was inserted
+// UpsertXmax returns the expression for xmax in the RETURNING list of an upsert. It is 0 if the row was inserted
 // and nonzero if it was updated, as in PostgreSQL, whose xmax holds the lock taken by DO UPDATE. The expression
 // reads the old row, whose columns follow those of the new row.
-func upsertXmax(t *catalog.Table) expr.Expr {
+func UpsertXmax(t *catalog.Table) expr.Expr {
 	replaced := tableRowRef{t, len(t.Columns) + len(catalog.SystemColumns)}
 	x, err := expr.NewCoalesce(nil, replaced.xmin(), expr.NewConst(datum.NewInt(0), datum.XID))
 	if err != nil {
@@ -66,8 +66,8 @@ func upsertXmax(t *catalog.Table) expr.Expr {
 	return x
 }
 
-// mustFunction builds a call of a function that is known to accept args. It panics on error.
-func mustFunction(name string, args ...expr.Expr) expr.Expr {
+// MustFunction builds a call of a function that is known to accept args. It panics on error.
+func MustFunction(name string, args ...expr.Expr) expr.Expr {
 	x, err := expr.NewFunction(name, args...)
 	if err != nil {
 		panic(err)
@@ -76,16 +76,16 @@ func mustFunction(name string, args ...expr.Expr) expr.Expr {
 }
 
 // privilegeColumns lists the columns on which a role needs SELECT to read c, unless it has SELECT on the table.
-func (c *scopeColumn) privilegeColumns() []int {
+func (c *ScopeColumn) privilegeColumns() []int {
 	switch {
-	case c.attr > 0:
-		return []int{int(c.attr) - 1}
-	case c.computedFrom == nil: // ssmr's own system columns; _partition can depend on any column
+	case c.Attr > 0:
+		return []int{int(c.Attr) - 1}
+	case c.ComputedFrom == nil: // ssmr's own system columns; _partition can depend on any column
 		return []int{catalog.WholeTable}
 	}
-	t := c.computedFrom.Table
-	columns := []int{t.PrivilegeColumn(c.name)}
-	if c.name == "ctid" { // it encodes the primary key
+	t := c.ComputedFrom.Table
+	columns := []int{t.PrivilegeColumn(c.Name)}
+	if c.Name == "ctid" { // it encodes the primary key
 		for _, k := range t.PrimaryKey {
 			if !t.Columns[k].Hidden {
 				columns = append(columns, k)

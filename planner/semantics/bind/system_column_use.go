@@ -6,6 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -25,17 +26,17 @@ type systemColumnUse struct {
 	unsupported string // the name of a referenced column that ssmr cannot compute
 }
 
-func (u *systemColumnUse) noteReference(c *scopeColumn) {
+func (u *systemColumnUse) noteReference(c *ScopeColumn) {
 	switch {
-	case c.computedFrom == nil:
+	case c.ComputedFrom == nil:
 		u.fromXmin = u.fromXmin || c.fromXmin
-		u.hasOtherTID = u.hasOtherTID || !c.derived && holdsTIDs(c.typ)
-	case c.name == "xmin":
+		u.hasOtherTID = u.hasOtherTID || !c.derived && holdsTIDs(c.Typ)
+	case c.Name == "xmin":
 		u.readsXmin, u.fromXmin = true, true
-	case c.name == "ctid":
+	case c.Name == "ctid":
 		u.readsCTID = true
-	case c.name == "cmin" || c.name == "cmax":
-		u.unsupported = c.name
+	case c.Name == "cmin" || c.Name == "cmax":
+		u.unsupported = c.Name
 	}
 }
 
@@ -80,14 +81,14 @@ func (u *systemColumnUse) leave(e ast.Expr, x expr.Expr, outer bool) error {
 }
 
 // leaveQuery checks the ORDER BY clause of a query, and marks the output columns that are computed from xmin.
-func (u *systemColumnUse) leaveQuery(sel *selectBuilder, outer bool) error {
+func (u *systemColumnUse) leaveQuery(sel *SelectBuilder, outer bool) error {
 	u.fromXmin = outer
 	if !u.readsXmin {
 		return nil
 	}
-	for i := range sel.items {
-		it := &sel.items[i]
-		it.fromXmin = it.fromXmin || u.xminValues[it.x]
+	for i := range sel.Items {
+		it := &sel.Items[i]
+		it.fromXmin = it.fromXmin || u.xminValues[it.X]
 		u.fromXmin = u.fromXmin || it.fromXmin
 	}
 	for _, k := range sel.order {
@@ -100,7 +101,7 @@ func (u *systemColumnUse) leaveQuery(sel *selectBuilder, outer bool) error {
 
 func (u *systemColumnUse) checkSortKey(x expr.Expr, at ast.Node) error {
 	if u.xminValues[x] {
-		return At(errXminAsTransactionID(), at)
+		return resolve.At(errXminAsTransactionID(), at)
 	}
 	return nil
 }

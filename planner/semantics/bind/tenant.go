@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 )
 
 // The parameter ssmr.tenant acts like a restrictive row security policy on each table of the tenants' placement groups. Unlike such
@@ -21,8 +22,8 @@ import (
 
 // tenantCondition returns the condition that a row of t belongs to the session's tenant. It returns nil if the session is not
 // confined, if all tenants share t, or if t is divided and therefore has no rows.
-func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error) {
-	if !b.config.Tenant.Confined || t.IsView() || b.names.isForDefinition() {
+func (b *RowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error) {
+	if !b.config.Tenant.Confined || t.IsView() || b.names.IsForDefinition() {
 		return nil, nil
 	}
 	groups, err := b.tenantGroups()
@@ -58,7 +59,7 @@ func (b *rowSecurityBinder) tenantCondition(t *catalog.Table) (expr.Expr, error)
 
 // hideHandedOverRows restricts the tenant condition of t. A row whose followed key is NULL stays in its placement group, even if
 // another of its keys is changed to name a different tenant. It must then be invisible to the old one.
-func (b *rowSecurityBinder) hideHandedOverRows(t *catalog.Table, cond, key expr.Expr) (expr.Expr, error) {
+func (b *RowSecurityBinder) hideHandedOverRows(t *catalog.Table, cond, key expr.Expr) (expr.Expr, error) {
 	followed := t.FollowedKey()
 	if followed == nil {
 		return cond, nil
@@ -94,7 +95,7 @@ func (b *rowSecurityBinder) hideHandedOverRows(t *catalog.Table, cond, key expr.
 }
 
 // otherTenantColumns returns the columns of t that reference a tenant's key through a foreign key other than the followed one.
-func (b *rowSecurityBinder) otherTenantColumns(t *catalog.Table, followed *catalog.ForeignKey) (columns []int) {
+func (b *RowSecurityBinder) otherTenantColumns(t *catalog.Table, followed *catalog.ForeignKey) (columns []int) {
 	for i := range t.ForeignKeys {
 		k := &t.ForeignKeys[i]
 		parent := b.config.Catalog.TableByOID(k.Parent)
@@ -125,7 +126,7 @@ func castTenantKey(text expr.Expr, t *catalog.Table) (expr.Expr, error) {
 // TenantGroup returns the placement group to which a session is confined. key is the value of plan.TenantSetting. The result is
 // empty if the settings name no placement group, in which case the session cannot use the tenants' tables either.
 func TenantGroup(snap *catalog.Snapshot, scope plan.TenantScope, key string, f *datum.Format) object.ID {
-	b := rowSecurityBinder{config: &Config{Catalog: snap, Tenant: scope}}
+	b := RowSecurityBinder{config: &Config{Environment: resolve.Environment{Catalog: snap}, Tenant: scope}}
 	groups, err := b.tenantGroups()
 	if err != nil || key == "" {
 		return ""
@@ -163,8 +164,8 @@ func isPermanentIn(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return snap.SchemaByID(t.Schema) != nil && !snap.Temporary(t)
 }
 
-// confine restricts a filter on the rows of t, which may be nil, to the session's tenant.
-func (b *rowSecurityBinder) confine(t *catalog.Table, filter expr.Expr) (expr.Expr, error) {
+// Confine restricts a filter on the rows of t, which may be nil, to the session's tenant.
+func (b *RowSecurityBinder) Confine(t *catalog.Table, filter expr.Expr) (expr.Expr, error) {
 	cond, err := b.tenantCondition(t)
 	switch {
 	case cond == nil:
@@ -175,8 +176,8 @@ func (b *rowSecurityBinder) confine(t *catalog.Table, filter expr.Expr) (expr.Ex
 	return expr.NewAnd(cond, filter)
 }
 
-// addSubtableTenant records the tenant condition of a subtable that the statement may write.
-func (b *rowSecurityBinder) addSubtableTenant(tenants plan.SubtableTenants, t *catalog.Table) error {
+// AddSubtableTenant records the tenant condition of a subtable that the statement may write.
+func (b *RowSecurityBinder) AddSubtableTenant(tenants plan.SubtableTenants, t *catalog.Table) error {
 	cond, err := b.tenantCondition(t)
 	if cond != nil {
 		tenants[t.OID] = cond
@@ -184,13 +185,13 @@ func (b *rowSecurityBinder) addSubtableTenant(tenants plan.SubtableTenants, t *c
 	return err
 }
 
-// tenantChecks is like writeChecks, for the session's tenant.
-func (b *rowSecurityBinder) tenantChecks(t *catalog.Table, which []rowCheckSpec) (checks []command.RowCheck, _ error) {
+// TenantChecks is like writeChecks, for the session's tenant.
+func (b *RowSecurityBinder) TenantChecks(t *catalog.Table, which []RowCheckSpec) (checks []command.RowCheck, _ error) {
 	cond, err := b.tenantCondition(t)
 	if cond == nil || err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(which, func(w rowCheckSpec) bool { return w.existing }) {
+	if slices.ContainsFunc(which, func(w RowCheckSpec) bool { return w.existing }) {
 		checks = append(checks, command.RowCheck{Policy: plan.TenantSetting, Existing: true, Cond: cond})
 	}
 	if !t.Follows() { // see plan.Tenant
@@ -201,7 +202,7 @@ func (b *rowSecurityBinder) tenantChecks(t *catalog.Table, which []rowCheckSpec)
 
 // RejectForTenant fails if the session is confined to a tenant, and an operation would affect the rows of other tenants in t.
 func (b *Binder) RejectForTenant(t *catalog.Table, operation string) error {
-	cond, err := b.security.tenantCondition(t)
+	cond, err := b.Security.tenantCondition(t)
 	if cond == nil && (t.View == nil || !b.Config.Tenant.Confined) {
 		return err
 	}
@@ -210,7 +211,7 @@ func (b *Binder) RejectForTenant(t *catalog.Table, operation string) error {
 }
 
 // tenantGroups returns the name of the placement groups that are the tenants.
-func (b *rowSecurityBinder) tenantGroups() (string, error) {
+func (b *RowSecurityBinder) tenantGroups() (string, error) {
 	snap, wanted := b.config.Catalog, b.config.Tenant.Groups
 	if b.tenantGroupsName != "" {
 		return b.tenantGroupsName, nil
@@ -238,7 +239,7 @@ func (b *rowSecurityBinder) tenantGroups() (string, error) {
 
 // checkShared fails unless all tenants share t, which is outside their placement groups. A table that is not declared shared
 // may have the rows of single tenants, as after a migration has added it or dropped its followed key.
-func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
+func (b *RowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 	if t.Placement.AwaitedKey == "" && b.isShared(t, groups) {
 		return nil
 	}
@@ -259,7 +260,7 @@ func (b *rowSecurityBinder) checkShared(t *catalog.Table, groups string) error {
 }
 
 // isShared reports whether the rows of a table or a view belong to no tenant.
-func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
+func (b *RowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 	snap := b.config.Catalog
 	hasTenants := func(t *catalog.Table) bool {
 		return t.GroupsName() == groups || t.Placement.AwaitedKey != "" && !t.Follows() || b.relativesHaveTenants(t, groups)
@@ -281,7 +282,7 @@ func (b *rowSecurityBinder) isShared(t *catalog.Table, groups string) bool {
 }
 
 // readsOnlySharedTables is isShared for the query of a view. A function in it may read any table.
-func (b *rowSecurityBinder) readsOnlySharedTables(v *catalog.View, groups string) bool {
+func (b *RowSecurityBinder) readsOnlySharedTables(v *catalog.View, groups string) bool {
 	snap := b.config.Catalog
 	if b.sharedViews == nil {
 		b.sharedViews = make(map[*catalog.View]bool)
@@ -301,7 +302,7 @@ func (b *rowSecurityBinder) readsOnlySharedTables(v *catalog.View, groups string
 
 // relativesHaveTenants reports whether t has the same kind of rows as a table in the tenants' placement groups. That holds for all
 // parts of a divided table, and for the tables that inherit from one.
-func (b *rowSecurityBinder) relativesHaveTenants(t *catalog.Table, groups string) bool {
+func (b *RowSecurityBinder) relativesHaveTenants(t *catalog.Table, groups string) bool {
 	snap := b.config.Catalog
 	isPlaced := func(t *catalog.Table) bool { return t.GroupsName() == groups }
 	if t.Division == nil && !t.HasBound() {
@@ -320,7 +321,7 @@ func (b *rowSecurityBinder) relativesHaveTenants(t *catalog.Table, groups string
 }
 
 // mayReadTables reports whether a name in a view refers to a user-defined routine that is not immutable.
-func (b *rowSecurityBinder) mayReadTables(use catalog.NameReference) bool {
+func (b *RowSecurityBinder) mayReadTables(use catalog.NameReference) bool {
 	d := b.config.Catalog.Definitions.Get(use.Routine)
 	return d != nil && d.Routine != nil && d.Routine.Volatility != catalog.ImmutableRoutine
 }

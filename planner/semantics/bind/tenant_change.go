@@ -43,7 +43,7 @@ func (c *settingCalls) note(e *ast.Call, call expr.Expr, scope *Scope) {
 		c.keys = map[*ast.Call]keySource{}
 	}
 	switch {
-	case expr.HasColumns(call) && scope != nil && len(scope.relations) == 1 && isTenantTable(scope.relations[0].table):
+	case expr.HasColumns(call) && scope != nil && len(scope.Relations) == 1 && isTenantTable(scope.Relations[0].table):
 		c.keys[e] = keyFromTenantTable
 	case expr.HasColumns(call) || expr.HasSubquery(call):
 		c.keys[e] = keyFromAnyRow
@@ -52,15 +52,15 @@ func (c *settingCalls) note(e *ast.Call, call expr.Expr, scope *Scope) {
 	}
 }
 
-// noteScan records that the statement reads the rows of t.
-func (c *settingCalls) noteScan(t *catalog.Table) {
+// NoteScan records that the statement reads the rows of t.
+func (c *settingCalls) NoteScan(t *catalog.Table) {
 	if isTenantTable(t) {
 		c.scans++
 	}
 }
 
-// allowLookups forgets the calls of the outermost select list, if that list only sets keys that it reads from rows.
-func (c *settingCalls) allowLookups(s *ast.Select) {
+// AllowLookups forgets the calls of the outermost select list, if that list only sets keys that it reads from rows.
+func (c *settingCalls) AllowLookups(s *ast.Select) {
 	var calls []*ast.Call
 	for _, item := range s.Items {
 		e, ok := item.Expr.(*ast.Call)

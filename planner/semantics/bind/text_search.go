@@ -5,6 +5,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -38,7 +39,7 @@ func (b *ExprBinder) textSearchSeries(call *ast.Call, args []expr.Expr) (list []
 	if call.Name == "ts_debug" && len(args) == 1 {
 		config, err := expr.NewFunction("get_current_ts_config")
 		if err != nil {
-			return nil, At(err, call)
+			return nil, resolve.At(err, call)
 		}
 		all = []expr.Expr{config, args[0]}
 	}
@@ -48,7 +49,7 @@ func (b *ExprBinder) textSearchSeries(call *ast.Call, args []expr.Expr) (list []
 			return nil, undefinedFunctionError(call.Name, call, args)
 		}
 		if err != nil {
-			return nil, withErrorPosition(err, call, call.Args)
+			return nil, resolve.WithErrorPosition(err, call, call.Args)
 		}
 		s, err := unnestSeries(call, array)
 		if err != nil {

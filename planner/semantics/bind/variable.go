@@ -51,7 +51,7 @@ func (s *RoutineScope) collationOf(v *plan.Variable, value *routine.Value) expr.
 	if s.Trigger != nil && len(v.Path) == 1 && (v.Name == "new" || v.Name == "old") {
 		for i := range s.Trigger.Table.Columns {
 			if c := &s.Trigger.Table.Columns[i]; (c.Collation != "" || c.UserCollation != 0) && c.HasName(v.Path[0]) {
-				return columnCollation(c).ofArguments()
+				return ColumnCollation(c).ofArguments()
 			}
 		}
 	}
@@ -94,10 +94,10 @@ func variableType(t datum.Type) datum.Type {
 // routineScope returns the scope of the routine that contains the statement. It returns nil if there is none, and
 // while the text of an existing view or row security policy is being bound.
 func (r *Resolver) routineScope() *RoutineScope {
-	if n := r.stored; n != nil && !n.inRoutine && (!n.recording || n.withinRecording) {
+	if n := r.Stored; n != nil && !n.InRoutine && (!n.Recording || n.WithinRecording) {
 		return nil
 	}
-	return r.config.Routine
+	return r.Config.Routine
 }
 
 // transitionTable returns the transition table with the given name, or nil if there is none.
@@ -120,9 +120,9 @@ type variableMatch struct {
 	known      checked.Domain
 }
 
-// findVariable returns the variable that a dotted name refers to, or nil if there is none.
-func (b *ExprBinder) findVariable(name []string) *variableMatch {
-	s := b.names.routineScope()
+// FindVariable returns the variable that a dotted name refers to, or nil if there is none.
+func (b *ExprBinder) FindVariable(name []string) *variableMatch {
+	s := b.Names.routineScope()
 	if s == nil || s.Variables == nil || len(name) == 0 {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 		default:
 			return nil
 		}
-		field = b.names.currentFieldName(v.Type.Type, field)
+		field = b.Names.currentFieldName(v.Type.Type, field)
 		m.Path[i] = field
 		m.derivation = b.fieldCollation(v.Type.Type, nil, field)
 		if v, ok = v.Field(field); !ok {
@@ -154,13 +154,13 @@ func (b *ExprBinder) findVariable(name []string) *variableMatch {
 	}
 	m.Type, m.Fields = variableType(v.Type.Type), v.Row()
 	m.Domain = v.Domain()
-	m.known = b.names.followed(m.Domain.WithoutCollations())
+	m.known = b.Names.followed(m.Domain.WithoutCollations())
 	m.derivation = cmp.Or(rowCollation(derivationsOf(m.Domain.Fields)), m.derivation)
 	if parent.IsComposite() {
-		m.known = b.names.fieldDomain(parent, checked.Domain{}, 0, m.Path[len(m.Path)-1])
+		m.known = b.Names.FieldDomain(parent, checked.Domain{}, 0, m.Path[len(m.Path)-1])
 		if !m.known.IsZero() {
 			m.FieldOf = parent
-			b.names.dependOnType(parent)
+			b.Names.DependOnType(parent)
 		}
 	}
 	if m.Type.IsCollatable() {
@@ -181,7 +181,7 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 	if m == nil {
 		return nil, err
 	}
-	b.names.bindings().noteArgument(e, m)
+	b.Names.Bindings().noteArgument(e, m)
 	b.collations.inputs = m.derivation
 	return b.variableValue(m, s)
 }
@@ -189,11 +189,11 @@ func (b *ExprBinder) variable(e *ast.ColumnRef, s *Scope) (expr.Expr, error) {
 // chooseVariable decides between a variable and a column or relation with the same name. It returns nil unless the
 // variable is chosen.
 func (b *ExprBinder) chooseVariable(e *ast.ColumnRef, s *Scope) (*variableMatch, error) {
-	m := b.findVariable(e.Parts)
+	m := b.FindVariable(e.Parts)
 	if m == nil {
 		return nil, nil
 	}
-	conflict := b.config.Routine.Conflict
+	conflict := b.Config.Routine.Conflict
 	switch shadowed := b.namesColumn(e, s); {
 	case shadowed && (m.err != nil || conflict == routine.UseColumn):
 		return nil, nil
@@ -209,7 +209,7 @@ func (b *ExprBinder) chooseVariable(e *ast.ColumnRef, s *Scope) (*variableMatch,
 // namesColumn reports whether a name refers to a column or to the whole row of a relation.
 func (b *ExprBinder) namesColumn(e *ast.ColumnRef, s *Scope) bool {
 	if !e.Star {
-		_, _, err := b.columns.findColumnOf(postgresColumns, s, e)
+		_, _, err := b.Columns.findColumnOf(postgresColumns, s, e)
 		if failed := pgerror.As(err); s != nil && err == nil || failed != nil && failed.Code == pgerror.AmbiguousColumn {
 			return true
 		}
@@ -217,13 +217,13 @@ func (b *ExprBinder) namesColumn(e *ast.ColumnRef, s *Scope) bool {
 			return false
 		}
 	}
-	r, _, _ := b.columns.findRelation(s, e.Parts, e)
+	r, _, _ := b.Columns.findRelation(s, e.Parts, e)
 	return r != nil
 }
 
 // numberedVariable binds $n in a statement of a routine.
 func (b *ExprBinder) numberedVariable(e *ast.Param, s *Scope) (expr.Expr, error) {
-	m := b.findVariable([]string{"$" + strconv.Itoa(e.Number)})
+	m := b.FindVariable([]string{"$" + strconv.Itoa(e.Number)})
 	if m == nil {
 		return nil, pgerror.New(pgerror.UndefinedParameter, "there is no parameter $%d", e.Number).At(e.Position())
 	}
@@ -232,8 +232,8 @@ func (b *ExprBinder) numberedVariable(e *ast.Param, s *Scope) (expr.Expr, error)
 }
 
 // variableFields expands variable.* into the variable's fields. expanded is false if e does not refer to a variable.
-func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputColumn, expanded bool, err error) {
-	if m := b.findVariable(e.Parts); m == nil || m.err == nil && m.Fields == nil && !m.Type.Is(datum.Record) {
+func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []OutputColumn, expanded bool, err error) {
+	if m := b.FindVariable(e.Parts); m == nil || m.err == nil && m.Fields == nil && !m.Type.Is(datum.Record) {
 		return nil, false, nil
 	}
 	m, err := b.chooseVariable(e, s)
@@ -244,10 +244,10 @@ func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputC
 		return nil, true, errUnassignedRecord(m.Name)
 	}
 	for _, name := range m.Fields.Names {
-		if err := b.budget.countNode(); err != nil {
+		if err := b.Budget.CountNode(); err != nil {
 			return nil, true, err
 		}
-		field := b.findVariable(append(slices.Clone(e.Parts), name))
+		field := b.FindVariable(append(slices.Clone(e.Parts), name))
 		if field == nil || field.err != nil {
 			return nil, true, pgerror.New(pgerror.UndefinedColumn, "record \"%s\" has no field \"%s\"", m.Name, name)
 		}
@@ -255,30 +255,30 @@ func (b *ExprBinder) variableFields(e *ast.ColumnRef, s *Scope) (items []outputC
 		if err != nil {
 			return nil, true, err
 		}
-		items = append(items, outputColumn{x: x, name: name, at: e, collation: field.derivation, known: field.known})
+		items = append(items, OutputColumn{X: x, Name: name, at: e, collation: field.derivation, Known: field.known})
 	}
 	return items, true, nil
 }
 
 // variableValue returns the expression that reads a variable in the scope s.
 func (b *ExprBinder) variableValue(m *variableMatch, s *Scope) (x expr.Expr, err error) {
-	if args := b.config.Routine.inlined; args == nil {
-		x = b.variableParam(&m.Variable)
+	if args := b.Config.Routine.inlined; args == nil {
+		x = b.VariableParam(&m.Variable)
 	} else if x, err = b.inlinedArgument(args, &m.Variable, s); err != nil {
 		return nil, err
 	}
-	b.columns.noteDomain(x, m.known)
+	b.Columns.NoteDomain(x, m.known)
 	return x, nil
 }
 
-// variableParam returns the parameter that stands for a variable. A field of a record gets a parameter of its own,
+// VariableParam returns the parameter that stands for a variable. A field of a record gets a parameter of its own,
 // so that it can supply a key and the rest of the record is not sent to partitions.
-func (b *ExprBinder) variableParam(v *plan.Variable) expr.Expr {
+func (b *ExprBinder) VariableParam(v *plan.Variable) expr.Expr {
 	i := slices.IndexFunc(b.variables, func(known plan.Variable) bool { return known.Slot == v.Slot && slices.Equal(known.Path, v.Path) })
 	if i < 0 {
 		i, b.variables = len(b.variables), append(b.variables, *v)
 	}
-	if s := b.config.Routine; s.SuffixOf != nil && *s.SuffixOf == v.Slot {
+	if s := b.Config.Routine; s.SuffixOf != nil && *s.SuffixOf == v.Slot {
 		b.targetUses++
 	}
 	if v.Fields == nil || !v.Type.Is(datum.Record) {

@@ -11,10 +11,10 @@ import (
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// avoidArrayCopies sets the plan.VariableUse of the arrays in a routine's expression, so that the routine can keep
+// AvoidArrayCopies sets the plan.VariableUse of the arrays in a routine's expression, so that the routine can keep
 // changing them in place. It reports whether it has reduced q to a suffix (see routine.Host.EvaluateSuffix).
-func (b *ExprBinder) avoidArrayCopies(s *ast.Select, q *logical.Select) (isSuffix bool) {
-	if !slices.ContainsFunc(b.variables, isArrayVariable) || !b.config.Routine.IsExpression || !isOneExpression(s) {
+func (b *ExprBinder) AvoidArrayCopies(s *ast.Select, q *logical.Select) (isSuffix bool) {
+	if !slices.ContainsFunc(b.variables, isArrayVariable) || !b.Config.Routine.IsExpression || !isOneExpression(s) {
 		return false
 	}
 	from, ok := q.From.(*logical.ComputedRows)
@@ -45,7 +45,7 @@ func isArrayVariable(v plan.Variable) bool { return v.Type.IsArray() && len(v.Pa
 // suffixOf returns an expression for the array of the elements that x appends to the variable RoutineScope.SuffixOf, and
 // the index of that variable's parameter. The expression is nil if x does something else.
 func (b *ExprBinder) suffixOf(x expr.Expr) (suffix expr.Expr, param int) {
-	slot := b.config.Routine.SuffixOf
+	slot := b.Config.Routine.SuffixOf
 	call, ok := x.(*expr.Call)
 	if slot == nil || !ok || call.Fn.Name != "array_append" && call.Fn.Name != "array_cat" {
 		return nil, 0

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/routines/routine"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -26,7 +27,7 @@ func (r *Resolver) VariableType(n ast.VariableType) (routine.Type, error) {
 	}
 	declared := r.declaredType(t, domain)
 	if err == nil && n.Collation != nil {
-		var ref CollationRef
+		var ref resolve.CollationRef
 		ref, err = r.Collation(*n.Collation)
 		declared.Collation = &expr.Collation{Name: ref.Name, OID: uint32(ref.OID)}
 	}
@@ -70,9 +71,9 @@ func (r *Resolver) copiedType(n ast.VariableType) (routine.Type, error) {
 	if i < 0 {
 		return routine.Type{}, pgerror.New(pgerror.UndefinedColumn, "column \"%s\" of relation \"%s\" does not exist", column, name.Name)
 	}
-	if fields, ok := r.config.Catalog.Fields(row.Type); ok {
+	if fields, ok := r.Config.Catalog.Fields(row.Type); ok {
 		declared := r.declaredType(fields[i].Type, fields[i].Domain)
-		if d := columnCollation(&fields[i]); d != nil {
+		if d := ColumnCollation(&fields[i]); d != nil {
 			declared.Collation = new(d.ofArguments())
 		}
 		return declared, nil
@@ -85,7 +86,7 @@ func (r *Resolver) declaredType(t datum.Type, domain *catalog.ColumnDomain) rout
 	if domain != nil {
 		ref.Domain, ref.DomainArray = domain.OID, domain.Array
 	}
-	if c := r.config.Catalog.Composite(t); c != nil {
+	if c := r.Config.Catalog.Composite(t); c != nil {
 		return routine.Type{TypeRef: ref, Fields: &c.RowType}
 	}
 	return routine.Type{TypeRef: ref}
@@ -100,4 +101,32 @@ func virtualRowType(t *plan.VirtualTable) routine.Type {
 		}
 	}
 	return routine.Type{TypeRef: catalog.TypeRef{Type: datum.Record}, Fields: row}
+}
+
+// domainOf returns the domain if t is a domain or an array of one, and nil otherwise.
+func (c *Config) domainOf(t datum.Type) (d *catalog.Definition, array bool) {
+	if !t.IsUserDefined() {
+		return nil, false
+	}
+	if d = c.Catalog.Type(t); d == nil || d.Domain == nil {
+		return nil, false
+	}
+	_, array = t.Elem()
+	return d, array
+}
+
+// paramTypes returns the initial parameter types from the client's declarations. A domain is replaced by its base
+// type.
+func (c *Config) paramTypes() *expr.ParamTypes {
+	types := slices.Clone(c.Params)
+	for i, t := range c.Params {
+		d, array := c.domainOf(t)
+		if d == nil {
+			continue
+		}
+		if types[i] = d.Domain.Base; array {
+			types[i], _ = d.Domain.Base.Array()
+		}
+	}
+	return expr.NewParamTypes(types)
 }

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -28,7 +30,7 @@ func errTooManyWindows() error {
 type windowCollector struct {
 	named   []ast.Window // the definitions in the WINDOW clause
 	windows []windowDef
-	calls   []windowCall
+	Calls   []windowCall
 	known   callIndex // index into calls or windows, keyed by encoding
 }
 
@@ -76,27 +78,27 @@ func (b *ExprBinder) overWindow(e *ast.Call, p *ClauseContext) (expr.Expr, error
 	}
 	call := windowCall{}
 	var value expr.Expr
-	if expr.IsAggregate(e.Name) || e.WithinGroup || len(b.names.aggregateMatches(e)) > 0 {
+	if expr.IsAggregate(e.Name) || e.WithinGroup || len(b.Names.aggregateMatches(e)) > 0 {
 		if call.Aggregate, err = b.windowAggregate(e, args, p); err != nil {
 			return nil, err
 		}
-		value, err = expr.NewColumn(0, call.Aggregate.Type(), e.Name), b.names.checkFunctionVersion(call.Aggregate.Fn.ID, e.Name)
+		value, err = expr.NewColumn(0, call.Aggregate.Type(), e.Name), b.Names.CheckFunctionVersion(call.Aggregate.Fn.ID, e.Name)
 	} else {
 		if err := checkWindowCall(e, args); err != nil {
 			return nil, err
 		}
 		if call.Call, err = expr.NewWindowCall(e.Name, args); err != nil {
-			return nil, withErrorPosition(err, e, e.Args)
+			return nil, resolve.WithErrorPosition(err, e, e.Args)
 		}
-		value, err = expr.NewColumn(0, call.Call.Typ, e.Name), b.names.checkFunctionVersion(call.Call.Fn.ID, e.Name)
+		value, err = expr.NewColumn(0, call.Call.Typ, e.Name), b.Names.CheckFunctionVersion(call.Call.Fn.ID, e.Name)
 	}
 	if err != nil {
-		return nil, At(err, e)
+		return nil, resolve.At(err, e)
 	}
 	if err := b.window(e.Over, &call, p); err != nil {
 		return nil, err
 	}
-	i := p.windows.add(b.ctx, call, args, e, p)
+	i := p.windows.add(b.Ctx, call, args, e, p)
 	if i >= maxCalls {
 		return nil, errTooManyCalls("window functions")
 	}
@@ -120,7 +122,7 @@ func (b *ExprBinder) windowAggregate(e *ast.Call, args []expr.Expr, p *ClauseCon
 		}
 	}
 	a, err := b.resolveAggregate(e, args, nil, filter, p)
-	return a, withErrorPosition(err, e, e.Args)
+	return a, resolve.WithErrorPosition(err, e, e.Args)
 }
 
 // checkWindowCall validates a non-aggregate call with an OVER clause. It must call a window function and must not
@@ -129,7 +131,7 @@ func checkWindowCall(e *ast.Call, args []expr.Expr) error {
 	switch {
 	case !expr.IsWindowFunction(e.Name):
 		if _, err := expr.NewFunction(e.Name, args...); err != nil {
-			return withErrorPosition(err, e, e.Args)
+			return resolve.WithErrorPosition(err, e, e.Args)
 		}
 		return pgerror.New(pgerror.WrongObjectType, "OVER specified, but %s is not a window function nor an aggregate function", e.Name).At(e.Position())
 	case e.Distinct:
@@ -144,9 +146,9 @@ func checkWindowCall(e *ast.Call, args []expr.Expr) error {
 
 // add registers a call with the given arguments, and returns its index.
 func (g *windowCollector) add(ctx context.Context, c windowCall, args []expr.Expr, e *ast.Call, p *ClauseContext) int {
-	i := g.known.position(string(c.append(ctx, []byte{1})), args, e, p, len(g.calls))
-	if i == len(g.calls) {
-		g.calls = append(g.calls, c)
+	i := g.known.position(string(c.append(ctx, []byte{1})), args, e, p, len(g.Calls))
+	if i == len(g.Calls) {
+		g.Calls = append(g.Calls, c)
 	}
 	return i
 }
@@ -226,8 +228,8 @@ func resolveNamedWindow(w *ast.Window, named []ast.Window) (*ast.Window, error) 
 }
 
 // windowClause binds the definitions in a WINDOW clause, so that errors are reported even for unused windows.
-func (b *queryBinder) windowClause(sel *selectBuilder, p *ClauseContext) error {
-	named := sel.windows.named
+func (b *QueryBinder) windowClause(sel *SelectBuilder, p *ClauseContext) error {
+	named := sel.Windows.named
 	for i := range named {
 		if err := b.budget.Interrupted(); err != nil {
 			return err
@@ -256,7 +258,7 @@ func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseCont
 			return nil, err
 		}
 		x, err = expr.ResolveUnknown(x)
-		return x, At(err, e)
+		return x, resolve.At(err, e)
 	}
 	for _, e := range w.PartitionBy {
 		x, err := one(e)
@@ -278,11 +280,11 @@ func (b *ExprBinder) defineWindow(w *ast.Window, call *windowCall, p *ClauseCont
 		if err != nil {
 			return err
 		}
-		if err := firstError(checkOrderable(x.Type(), o.Expr), b.columns.system.checkSortKey(x, o.Expr)); err != nil {
+		if err := cmp.Or(checkOrderable(x.Type(), o.Expr), b.Columns.system.checkSortKey(x, o.Expr)); err != nil {
 			return err
 		}
 		if x, err = b.collations.sortKey(b.collations.last, x); err != nil {
-			return At(err, o.Expr)
+			return resolve.At(err, o.Expr)
 		}
 		k := windowSortKey{x: x, descending: o.Desc, nullsFirst: nullsFirst(o)}
 		def.order = append(def.order, k)
@@ -358,16 +360,16 @@ func (b *ExprBinder) rangeOffset(e ast.Expr, k *windowSortKey, bound *plan.Frame
 	if !ok {
 		if _, _, some := rangeTypes(column, datum.Unknown); some {
 			return pgerror.New(pgerror.FeatureNotSupported, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s and offset type %s",
-				column.WithMod(-1), x.Type().WithMod(-1)).WithHint("Cast the offset value to an appropriate type.").At(startPosition(e))
+				column.WithMod(-1), x.Type().WithMod(-1)).WithHint("Cast the offset value to an appropriate type.").At(resolve.StartPosition(e))
 		}
 		return pgerror.New(pgerror.FeatureNotSupported, "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s",
-			column.WithMod(-1)).At(startPosition(e))
+			column.WithMod(-1)).At(resolve.StartPosition(e))
 	}
 	if bound.Offset, err = expr.Coerce(x, offset, expr.Implicit); err != nil {
-		return At(err, e)
+		return resolve.At(err, e)
 	}
 	bound.Within, err = expr.NewRangeFrameCheck(column, offset, value, bound.Kind == plan.OffsetPreceding != k.descending, last != k.descending)
-	return At(err, e)
+	return resolve.At(err, e)
 }
 
 // rangeTypes returns the type that a RANGE offset is coerced to, and the type in which it is added to the sort
@@ -407,8 +409,8 @@ func (g *windowCollector) each(f func(*expr.Expr) error) error {
 			}
 		}
 	}
-	for i := range g.calls {
-		c := &g.calls[i]
+	for i := range g.Calls {
+		c := &g.Calls[i]
 		var list []expr.Expr
 		if c.Aggregate != nil {
 			list = c.Aggregate.Exprs()
@@ -433,8 +435,8 @@ func (g *windowCollector) each(f func(*expr.Expr) error) error {
 
 // addWindowStage splits q if it calls window functions. An inner query produces their input, a logical.Windows node
 // computes them, and the returned outer query reads the results.
-func (sel *selectBuilder) addWindowStage(q *logical.Select) *logical.Select {
-	if len(sel.windows.calls) == 0 {
+func (sel *SelectBuilder) addWindowStage(q *logical.Select) *logical.Select {
+	if len(sel.Windows.Calls) == 0 {
 		return q
 	}
 	inner, outer := splitAfterGrouping(q)
@@ -444,7 +446,7 @@ func (sel *selectBuilder) addWindowStage(q *logical.Select) *logical.Select {
 	s.each(outer, s.projectColumns)
 	values := s.windows(r)
 	s.ensureOutput()
-	r.Base = sel.aggregates.binder.optimizer.NewColumnIDs(len(inner.Output) + len(values))
+	r.Base = sel.Aggregates.Binder.optimizer.NewColumnIDs(len(inner.Output) + len(values))
 	s.each(outer, func(x *expr.Expr) {
 		*x = s.renumber(*x, func(i int) int {
 			if i >= windowBase {
@@ -466,7 +468,7 @@ func splitAfterGrouping(q *logical.Select) (inner, outer *logical.Select) {
 // querySplitter splits a query into an inner query that runs before its window functions or set-returning
 // functions, and an outer query that runs after them.
 type querySplitter struct {
-	sel     *selectBuilder
+	sel     *SelectBuilder
 	inner   *logical.Select
 	columns map[int]int // maps a column number to its index in inner.Output
 	end     int         // column numbers from end upward do not come from inner
@@ -498,7 +500,7 @@ func (s *querySplitter) each(q *logical.Select, f func(*expr.Expr)) {
 
 // projectColumns adds the columns that x references to the inner query's output.
 func (s *querySplitter) projectColumns(x *expr.Expr) {
-	_ = expr.WalkInterruptible(s.sel.aggregates.binder.ctx, *x, func(e expr.Expr) bool {
+	_ = expr.WalkInterruptible(s.sel.Aggregates.Binder.ctx, *x, func(e expr.Expr) bool {
 		if c, ok := e.(*expr.Column); ok && c.Index < s.end {
 			if _, known := s.columns[c.Index]; !known {
 				s.columns[c.Index] = s.add(c, c.Name)
@@ -524,7 +526,7 @@ func (s *querySplitter) outputIndex(x expr.Expr) int {
 }
 
 func (s *querySplitter) renumber(x expr.Expr, index func(int) int) expr.Expr {
-	out, err := expr.MapColumnsInterruptible(s.sel.aggregates.binder.ctx, x, index)
+	out, err := expr.MapColumnsInterruptible(s.sel.Aggregates.Binder.ctx, x, index)
 	if err != nil { // only on cancellation, which the next check reports
 		return x
 	}
@@ -534,13 +536,13 @@ func (s *querySplitter) renumber(x expr.Expr, index func(int) int) expr.Expr {
 // windows adds a plan.Window to r for each window in use. It returns, for each call, the position of its value
 // among the window results.
 func (s *querySplitter) windows(r *logical.Windows) []int {
-	g := &s.sel.windows
-	values := make([]int, len(g.calls))
+	g := &s.sel.Windows
+	values := make([]int, len(g.Calls))
 	count := 0
 	for n := range g.windows {
 		w := &plan.Window{}
-		for i := range g.calls {
-			c := &g.calls[i]
+		for i := range g.Calls {
+			c := &g.Calls[i]
 			if c.window != n {
 				continue
 			}
@@ -564,11 +566,11 @@ func (s *querySplitter) windows(r *logical.Windows) []int {
 
 // function returns call c rewritten to read the inner query's output.
 func (s *querySplitter) function(c *windowCall) plan.WindowFunction {
-	own := windowCollector{calls: []windowCall{*c}}
+	own := windowCollector{Calls: []windowCall{*c}}
 	_ = own.each(func(x *expr.Expr) error {
 		s.projectColumns(x)
 		*x = s.renumber(*x, func(i int) int { return s.columns[i] })
 		return nil
 	})
-	return own.calls[0].WindowFunction
+	return own.Calls[0].WindowFunction
 }

@@ -11,21 +11,22 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/optimize/search"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// cteBinder binds WITH clauses and the references to their queries.
-type cteBinder struct {
-	budget    *Budget
+// CTEBinder binds WITH clauses and the references to their queries.
+type CTEBinder struct {
+	budget    *resolve.Budget
 	names     *Resolver
-	queries   *queryBinder
-	dml       *dmlBinder
+	queries   *QueryBinder
+	Changes   Changes // nil if the binder accepts only queries
 	optimizer *core.Planner
 
-	scope *withScope // the WITH queries in scope, or nil
-	// hasModifying is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE finds
+	Scope *withScope // the WITH queries in scope, or nil
+	// HasModifying is true if WITH contains data-modifying statements. In that case every UPDATE and DELETE finds
 	// its rows with a query.
-	hasModifying bool
+	HasModifying bool
 	// varying lists the references so far to rows that can change during one execution: those of a working table or of a
 	// correlated query.
 	varying []*withQuery
@@ -34,25 +35,25 @@ type cteBinder struct {
 	// recursionBarredBy is set while binding a construct in which a recursive self-reference is forbidden. It names
 	// that construct for the error message, for example "an outer join". At other times it is empty.
 	recursionBarredBy string
-	isMerge           bool             // the WITH clause is the rewritten form of a MERGE
-	mergeTarget       *mergeTarget     // nil unless isMerge is set
-	mergeJoin         *mergeSourceJoin // the MERGE source, if it is a join without an alias
+	IsMerge           bool             // the WITH clause is the rewritten form of a MERGE
+	MergeTarget       *MergeTarget     // nil unless IsMerge is set
+	MergeJoin         *MergeSourceJoin // the MERGE source, if it is a join without an alias
 }
 
 // withQuery is a WITH query (a common table expression) that names in FROM can resolve to.
 type withQuery struct {
 	*logical.CTE
 	clause  *ast.CTE
-	columns *boundQuery // nil until the query's columns are known
+	columns *BoundQuery // nil until the query's columns are known
 	// scope is the WITH clause that defines the query, and index is its position in that clause. level is the
 	// nesting level of the statement that the clause belongs to.
 	scope  *withScope
 	index  int
-	level  *queryLevel
+	level  *QueryLevel
 	number int // position in the order in which binding starts, from 1; 0 until then
 	// base is the left operand of the query's UNION, set while the right operand is being bound. If the right
 	// operand references the query, the query is recursive.
-	base *selectBuilder
+	base *SelectBuilder
 	// selfReferenceErr is the error for a self-reference anywhere other than in the recursive term.
 	selfReferenceErr error
 	// inRecursiveTerm is true from the first self-reference until the recursive term is fully bound. During that
@@ -62,7 +63,7 @@ type withQuery struct {
 	// readsWorkingTable is true if the query is part of another query's recursive term, and has its self-reference.
 	readsWorkingTable bool
 	subqueries        int // the number of the statement's subqueries when the query was bound
-	nestingDepth      int // depth of its expressions; see Budget.checkNesting
+	nestingDepth      int // depth of its expressions; see resolve.Budget.CheckNesting
 }
 
 // withScope holds the visible queries of one WITH clause.
@@ -79,7 +80,7 @@ type withScope struct {
 	scoped   []*logical.CTE
 }
 
-func newWithQuery(c *ast.CTE, scope *withScope, place int, l *queryLevel) *withQuery {
+func newWithQuery(c *ast.CTE, scope *withScope, place int, l *QueryLevel) *withQuery {
 	return &withQuery{CTE: &logical.CTE{Name: c.Name, Hint: c.Materialized}, clause: c, scope: scope, index: place, level: l}
 }
 
@@ -97,14 +98,14 @@ func (s *withScope) find(name string) *withQuery {
 	return nil
 }
 
-// restoreScope leaves the scope of a WITH clause by restoring the enclosing one.
-func (b *cteBinder) restoreScope(around *withScope) { b.scope = around }
+// RestoreScope leaves the scope of a WITH clause by restoring the enclosing one.
+func (b *CTEBinder) RestoreScope(around *withScope) { b.Scope = around }
 
-// withClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
+// WithClause binds a WITH clause. Its queries have the same nesting level as the statement that the clause belongs
 // to. owner is that statement if it is a SELECT, and otherwise nil.
-func (b *cteBinder) withClause(w *ast.With, l *queryLevel, owner *selectBuilder) error {
-	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.scope, recursive: w.Recursive}
-	b.scope = scope
+func (b *CTEBinder) WithClause(w *ast.With, l *QueryLevel, owner *SelectBuilder) error {
+	scope := &withScope{queries: make(map[string]*withQuery, len(w.Tables)), parent: b.Scope, recursive: w.Recursive}
+	b.Scope = scope
 	if owner != nil {
 		scope.ofSelect = true
 		owner.with = scope
@@ -129,22 +130,22 @@ func (b *cteBinder) withClause(w *ast.With, l *queryLevel, owner *selectBuilder)
 }
 
 // bindCTE binds a WITH query, unless a forward reference has already caused it to be bound.
-func (b *cteBinder) bindCTE(q *withQuery) error {
+func (b *CTEBinder) bindCTE(q *withQuery) error {
 	if q.number > 0 {
 		return nil
 	}
 	b.started++
 	q.number = b.started
-	with, binding := b.scope, q.scope.binding
-	b.scope, q.scope.binding = q.scope, q
-	defer func() { b.scope, q.scope.binding = with, binding }()
+	with, binding := b.Scope, q.scope.binding
+	b.Scope, q.scope.binding = q.scope, q
+	defer func() { b.Scope, q.scope.binding = with, binding }()
 	var err error
-	if changesData(*q.clause) {
-		q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindModifyingCTE(q) })
+	if ChangesData(*q.clause) {
+		q.nestingDepth, err = b.budget.MeasureNesting(func() error { return b.bindModifyingCTE(q) })
 		return err
 	}
 	uses, first := q.level.uses(), len(b.varying)
-	if q.nestingDepth, err = b.budget.measureNesting(func() error { return b.bindSelectCTE(q) }); err != nil {
+	if q.nestingDepth, err = b.budget.MeasureNesting(func() error { return b.bindSelectCTE(q) }); err != nil {
 		return err
 	}
 	// q's own working table and the queries nested in q vary only while q runs, so q has the same result each time.
@@ -158,14 +159,15 @@ func (b *cteBinder) bindCTE(q *withQuery) error {
 	return nil
 }
 
-func changesData(c ast.CTE) bool {
+// ChangesData reports whether a WITH query is not a SELECT.
+func ChangesData(c ast.CTE) bool {
 	_, reads := c.Query.(*ast.Select)
 	return !reads
 }
 
 // countReference counts a reference to q from outside its definition. If q is inlined at several references, the optimizer could
 // turn a subquery into a join in one of them, and keep it in another. That includes the subqueries of the WITH queries that q reads.
-func (b *cteBinder) countReference(q *withQuery) {
+func (b *CTEBinder) countReference(q *withQuery) {
 	q.References++
 	if q.References == 2 && (q.Hint == ast.MaterializedNever || q.Correlated) {
 		for number := range min(q.subqueries, b.optimizer.SubqueryCount()) {
@@ -175,25 +177,24 @@ func (b *cteBinder) countReference(q *withQuery) {
 }
 
 // bindModifyingCTE binds an INSERT, UPDATE or DELETE in a WITH clause.
-func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
+func (b *CTEBinder) bindModifyingCTE(q *withQuery) error {
 	c := q.clause
 	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion, "recursive query %q must not contain data-modifying statements", c.Name).At(c.Position())
 	switch {
 	case q.level != nil:
 		return pgerror.New(pgerror.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level").At(c.Position())
-	case b.names.stored != nil && !b.names.stored.inRoutine:
+	case b.names.Stored != nil && !b.names.Stored.InRoutine:
 		return pgerror.New(pgerror.FeatureNotSupported, "views must not contain data-modifying statements in WITH")
 	}
-	b.hasModifying = true
+	b.HasModifying = true
 	var p *plan.Plan
 	var err error
-	switch s := c.Query.(type) {
-	case *ast.Insert:
-		p, err = b.dml.insert(s)
-	case *ast.Update:
-		p, err = b.dml.update(s)
-	case *ast.Delete:
-		p, err = b.dml.delete(s)
+	switch c.Query.(type) {
+	case *ast.Insert, *ast.Update, *ast.Delete:
+		if b.Changes == nil {
+			return pgerror.NotSupported("a data-modifying statement in this query").At(c.Position())
+		}
+		p, err = b.Changes.Change(c.Query)
 	case *ast.Merge:
 		err = pgerror.New(pgerror.FeatureNotSupported, "MERGE not supported in WITH query").At(c.Position())
 	default:
@@ -203,7 +204,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 		return err
 	}
 	q.Change, q.Hint = p.Root, ast.MaterializedDefault
-	if err := q.setColumns(boundQuery{columns: p.Columns, domains: p.Domains.WithoutCollations(), collations: derivationsOf(p.Domains)}); err != nil {
+	if err := q.setColumns(BoundQuery{Columns: p.Columns, Domains: p.Domains.WithoutCollations(), Collations: derivationsOf(p.Domains)}); err != nil {
 		return err
 	}
 	search.AddModifyingCTE(b.optimizer, q.CTE)
@@ -212,7 +213,7 @@ func (b *cteBinder) bindModifyingCTE(q *withQuery) error {
 
 // bindSelectCTE binds a read-only WITH query in a single pass. The query is found to be recursive when a
 // self-reference is encountered.
-func (b *cteBinder) bindSelectCTE(q *withQuery) error {
+func (b *CTEBinder) bindSelectCTE(q *withQuery) error {
 	s, l, recursive := q.clause.Query.(*ast.Select), q.level, q.scope.recursive
 	if !recursive && (q.clause.Search != nil || q.clause.Cycle != nil) {
 		return pgerror.New(pgerror.SyntaxError, "WITH query is not recursive").At(q.clause.Position())
@@ -222,11 +223,11 @@ func (b *cteBinder) bindSelectCTE(q *withQuery) error {
 			return b.bindRecursiveUnion(q, s, l)
 		}
 	}
-	bound, err := b.queries.query(s, nil, l)
+	bound, err := b.queries.Query(s, nil, l)
 	if err != nil {
 		return err
 	}
-	q.Query = bound.logical
+	q.Query = bound.Logical
 	return q.setColumns(bound)
 }
 
@@ -249,29 +250,29 @@ func recursionFormError(c *ast.CTE, s *ast.Select) error {
 }
 
 // setColumns sets q's columns from the bound query and applies the column aliases of the WITH clause.
-func (q *withQuery) setColumns(bound boundQuery) error {
-	if c := q.clause; len(c.Columns) > len(bound.columns) {
+func (q *withQuery) setColumns(bound BoundQuery) error {
+	if c := q.clause; len(c.Columns) > len(bound.Columns) {
 		return pgerror.New(pgerror.InvalidColumnReference, "WITH query %q has %d columns available but %d columns specified",
-			c.Name, len(bound.columns), len(c.Columns)).At(c.Position())
+			c.Name, len(bound.Columns), len(c.Columns)).At(c.Position())
 	}
 	for i, name := range q.clause.Columns {
-		bound.columns[i].Name = name.Name
+		bound.Columns[i].Name = name.Name
 	}
-	q.columns, q.Columns = &bound, len(bound.columns)
+	q.columns, q.Columns = &bound, len(bound.Columns)
 	return nil
 }
 
 // bindRecursiveUnion binds "base UNION [ALL] step" under WITH RECURSIVE. If step does not reference the query, the
 // result is an ordinary union.
-func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLevel) error {
-	if err := b.budget.countNode(); err != nil {
+func (b *CTEBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *QueryLevel) error {
+	if err := b.budget.CountNode(); err != nil {
 		return err
 	}
-	defer b.restoreScope(b.scope)
+	defer b.RestoreScope(b.Scope)
 	q.selfReferenceErr = pgerror.New(pgerror.InvalidRecursion,
 		"recursive reference to query %q must not appear within its non-recursive term", q.Name).At(q.clause.Position())
 	if s.With != nil {
-		if err := b.withClause(s.With, l, nil); err != nil {
+		if err := b.WithClause(s.With, l, nil); err != nil {
 			return err
 		}
 	}
@@ -280,14 +281,14 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 	if added != nil {
 		left = marked.base(left)
 	}
-	base, err := b.queries.buildSelect(left, l)
+	base, err := b.queries.BuildSelect(left, l)
 	if err != nil {
 		return marked.translateError(err)
 	}
 	if added != nil {
 		var columns []string
-		for _, it := range base.items[:len(base.items)-len(added)] {
-			columns = append(columns, it.name)
+		for _, it := range base.Items[:len(base.Items)-len(added)] {
+			columns = append(columns, it.Name)
 		}
 		if err := marked.check(columns); err != nil {
 			return err
@@ -298,21 +299,21 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 	}
 	around := b.recursionBarredBy
 	q.base, b.recursionBarredBy = base, ""
-	step, err := b.queries.buildSelect(right, l)
+	step, err := b.queries.BuildSelect(right, l)
 	q.base, b.recursionBarredBy = nil, around
 	if err != nil {
 		return err
 	}
 	if !q.inRecursiveTerm {
-		whole := &selectBuilder{}
+		whole := &SelectBuilder{}
 		if err := b.queries.combineSetOperands(s, whole, base, step, l); err != nil {
 			return err
 		}
-		if err := resolveItems(whole, nil); err != nil {
+		if err := ResolveItems(whole, nil); err != nil {
 			return err
 		}
-		bound := whole.query()
-		q.Query = bound.logical
+		bound := whole.Query()
+		q.Query = bound.Logical
 		return q.setColumns(bound)
 	}
 	q.inRecursiveTerm = false
@@ -324,7 +325,7 @@ func (b *cteBinder) bindRecursiveUnion(q *withQuery, s *ast.Select, l *queryLeve
 	if q.Step, err = b.queries.coerceOutput(step, types, "UNION"); err != nil {
 		return err
 	}
-	return b.queries.exprs.checkRecursiveTerm(q.Step, resultDomains(step.items), q.columns.domains)
+	return b.queries.exprs.checkRecursiveTerm(q.Step, resultDomains(step.Items), q.columns.Domains)
 }
 
 // markRecursive is called at the first self-reference of q. It takes q's column names and types from the
@@ -333,31 +334,31 @@ func (q *withQuery) markRecursive() error {
 	if q.base == nil {
 		return q.selfReferenceErr
 	}
-	if err := resolveItems(q.base, nil); err != nil {
+	if err := ResolveItems(q.base, nil); err != nil {
 		return err
 	}
-	base := q.base.query()
-	base.domains = base.domains.Flat() // checkRecursiveTerm does not cover the fields of records
-	q.Base, q.inRecursiveTerm = base.logical, true
+	base := q.base.Query()
+	base.Domains = base.Domains.Flat() // checkRecursiveTerm does not cover the fields of records
+	q.Base, q.inRecursiveTerm = base.Logical, true
 	return q.setColumns(base)
 }
 
 // recursiveColumnTypes returns the column types of a recursive query, which are those of its non-recursive term. It
 // fails if the recursive term would change them.
-func recursiveColumnTypes(c *ast.CTE, base boundQuery, step *selectBuilder) ([]datum.Type, error) {
-	if len(base.columns) != len(step.items) {
+func recursiveColumnTypes(c *ast.CTE, base BoundQuery, step *SelectBuilder) ([]datum.Type, error) {
+	if len(base.Columns) != len(step.Items) {
 		return nil, pgerror.New(pgerror.SyntaxError, "each UNION query must have the same number of columns")
 	}
-	types := make([]datum.Type, len(base.columns))
+	types := make([]datum.Type, len(base.Columns))
 	for i := range types {
-		t, x := base.columns[i].Type, step.items[i].x
+		t, x := base.Columns[i].Type, step.Items[i].X
 		overall, err := expr.CommonType([]datum.Type{t, x.Type()}, "UNION")
 		if err != nil {
-			return nil, At(err, step.items[i].at)
+			return nil, resolve.At(err, step.Items[i].at)
 		}
 		if overall != t && !(t.IsPseudo() && overall.Is(t)) { // all record types match, whatever their fields
 			return nil, pgerror.New(pgerror.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall",
-				c.Name, i+1, t, overall).WithHint("Cast the output of the non-recursive term to the correct type.").At(startPosition(base.at[i]))
+				c.Name, i+1, t, overall).WithHint("Cast the output of the non-recursive term to the correct type.").At(resolve.StartPosition(base.At[i]))
 		}
 		types[i] = t
 	}
@@ -365,11 +366,11 @@ func recursiveColumnTypes(c *ast.CTE, base boundQuery, step *selectBuilder) ([]d
 }
 
 // fromWith binds a name in FROM that refers to a WITH query. It returns nil if no WITH query has that name.
-func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, error) {
+func (b *CTEBinder) fromWith(f *FromClause, e *ast.Table) (logical.Relation, error) {
 	if e.Name.Schema != "" || e.Name.Catalog != "" {
 		return nil, nil
 	}
-	q := b.scope.find(e.Name.Name)
+	q := b.Scope.find(e.Name.Name)
 	if q == nil {
 		return nil, nil
 	}
@@ -384,9 +385,9 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 			return nil, err
 		}
 	}
-	inSubquery := f.scope.level.paramOwner() != q.level.paramOwner()
+	inSubquery := f.Scope.level.paramOwner() != q.level.paramOwner()
 	switch {
-	case q.Change != nil && len(q.columns.columns) == 0:
+	case q.Change != nil && len(q.columns.Columns) == 0:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "WITH query \"%s\" does not have a RETURNING clause", q.Name).At(e.Position())
 	case q.inRecursiveTerm && inSubquery:
 		return nil, pgerror.New(pgerror.InvalidRecursion, "recursive reference to query %q must not appear within a subquery", q.Name).At(e.Position())
@@ -402,7 +403,7 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 			return nil, err
 		}
 	}
-	if err := b.budget.checkNesting(q.nestingDepth); err != nil {
+	if err := b.budget.CheckNesting(q.nestingDepth); err != nil {
 		return nil, err
 	}
 	name := q.Name
@@ -411,23 +412,23 @@ func (b *cteBinder) fromWith(f *fromClause, e *ast.Table) (logical.Relation, err
 	}
 	r, first := b.queries.queryRelation(name, q.columns)
 	if e.Alias != "" {
-		r.originalName = q.Name
+		r.OriginalName = q.Name
 	}
 	if err := r.rename(e.Columns, "table"); err != nil {
 		return nil, err
 	}
 	for i := range searchCycleRewriter.names(searchCycleRewriter{q.clause}) { // * in the recursive term omits SEARCH and CYCLE columns
-		r.columns[len(r.columns)-1-i].hidden = r.columns[len(r.columns)-1-i].hidden || q.inRecursiveTerm
+		r.Columns[len(r.Columns)-1-i].hidden = r.Columns[len(r.Columns)-1-i].hidden || q.inRecursiveTerm
 	}
-	for i := range r.columns {
-		r.columns[i].hidden = r.columns[i].hidden || b.isMerge && isMergeColumn(r.columns[i].name)
+	for i := range r.Columns {
+		r.Columns[i].hidden = r.Columns[i].hidden || b.IsMerge && isMergeColumn(r.Columns[i].Name)
 	}
-	if b.mergeJoin != nil && isMergeSource(q.Name) {
-		b.mergeJoin.split(f, r)
+	if b.MergeJoin != nil && isMergeSource(q.Name) {
+		b.MergeJoin.split(f, r)
 	}
 	if q.selfReferenced = q.inRecursiveTerm; !q.inRecursiveTerm {
 		b.countReference(q)
-		q.Nested = q.Nested || f.scope.outer() != (&Scope{level: q.level}).outer()
+		q.Nested = q.Nested || f.Scope.outer() != (&Scope{level: q.level}).outer()
 	}
 	f.hasRecursiveRef = f.hasRecursiveRef || q.inRecursiveTerm
 	if q.inRecursiveTerm || q.Correlated {

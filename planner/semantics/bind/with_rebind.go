@@ -7,15 +7,15 @@ package bind
 
 // rebindCTE binds a copy of the correlated WITH query q inside the subquery that references it. Names in q still
 // resolve as they do at its definition.
-func (b *cteBinder) rebindCTE(q *withQuery, f *fromClause) (*withQuery, error) {
+func (b *CTEBinder) rebindCTE(q *withQuery, f *FromClause) (*withQuery, error) {
 	written := (&Scope{level: q.level}).outer()
-	for s := f.scope.outer(); s != nil && s != written; s = s.outer() {
+	for s := f.Scope.outer(); s != nil && s != written; s = s.outer() {
 		if !s.skipped {
 			s.skipped = true
 			defer func() { s.skipped = false }()
 		}
 	}
-	defer b.budget.startRebinding()()
+	defer b.budget.StartRebinding()()
 	b.rebinds++
 	scope := *q.scope
 	copied := newWithQuery(q.clause, &scope, q.index, f.nonLateralLevel())

@@ -17,14 +17,14 @@ func (q *withQuery) needsScope(inSubquery bool) bool {
 
 // referenceScoped makes q scoped, and prepares its reference in f. Each subquery around the reference gets a parameter, so that it
 // counts as correlated and does not keep its result from one run of the SELECT to the next.
-func (b *cteBinder) referenceScoped(q *withQuery, f *fromClause) {
+func (b *CTEBinder) referenceScoped(q *withQuery, f *FromClause) {
 	if !q.Scoped {
 		q.Scoped = true
 		q.scope.scoped = append(q.scope.scoped, q.CTE)
 	}
 	const noParam = -1
 	written := (&Scope{level: q.level}).outer()
-	for s := f.scope; s.outer() != nil && s.outer() != written; s = s.outer() {
+	for s := f.Scope; s.outer() != nil && s.outer() != written; s = s.outer() {
 		if refs := s.level.refs; refs != nil && !refs.lateral {
 			b.queries.columns.outerParam(refs, outerValue{isParam: true, index: noParam}, expr.NewBool(true))
 			b.rebinds++
@@ -33,7 +33,7 @@ func (b *cteBinder) referenceScoped(q *withQuery, f *fromClause) {
 }
 
 // enclose returns a query with the rows of q, which keeps the rows of the scoped WITH queries while it runs.
-func (b *cteBinder) enclose(q *logical.Select, scoped []*logical.CTE) *logical.Select {
+func (b *CTEBinder) enclose(q *logical.Select, scoped []*logical.CTE) *logical.Select {
 	base := b.optimizer.NewColumnIDs(len(q.Output))
 	out := &logical.Select{From: &logical.WithScope{Base: base, With: scoped, Query: q}}
 	for i, c := range q.Output {

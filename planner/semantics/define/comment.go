@@ -10,13 +10,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/attached"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/roles"
 	"github.com/ssmr/ssmr/planner/semantics/define/routines"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
 	"github.com/ssmr/ssmr/planner/semantics/define/types"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -35,7 +35,7 @@ func comment(b *core.Binder, s *ast.Comment) (*plan.Plan, error) {
 	c := catalog.Comment{Text: s.Text}
 	id, class, err := resolveCommentTarget(b, s, &c)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(id, class)
 	e := *sharedEntry(b, id, class)
@@ -75,7 +75,7 @@ func resolveCommentTarget(b *core.Binder, s *ast.Comment, c *catalog.Comment) (o
 	case "schema":
 		schema := snap.Schema(name.Name)
 		if schema == nil {
-			return 0, 0, bind.UndefinedSchemaError(name.Name)
+			return 0, 0, resolve.UndefinedSchemaError(name.Name)
 		}
 		return schema.ID, catalog.SchemaClass, nil
 	case "database":
@@ -90,7 +90,7 @@ func resolveCommentTarget(b *core.Binder, s *ast.Comment, c *catalog.Comment) (o
 	case "type", "domain":
 		d := b.Names.NamedType(ast.TypeName{Pos: name.Pos, Schema: name.Schema, Name: name.Name})
 		if d == nil {
-			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(name))
+			return 0, 0, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", resolve.QualifiedName(name))
 		}
 		if err := types.CheckIsDomain(d, s.On == "domain"); err != nil {
 			return 0, 0, err
@@ -125,7 +125,7 @@ func resolveCommentTarget(b *core.Binder, s *ast.Comment, c *catalog.Comment) (o
 	case "index":
 		a, _, err := tables.LookupIndex(b, name, false)
 		if err != nil {
-			return 0, 0, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(name))
+			return 0, 0, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", resolve.QualifiedName(name))
 		}
 		c.Target, c.Name = catalog.IndexComment, name.Name
 		return a.Table.OID, catalog.TableClass, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/routines"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 )
 
 // Definitions from before format.BoundDefinitions look up some names each time that they are used. Converting one binds it as a
@@ -42,7 +43,7 @@ func cloneColumns(t *catalog.Table) *catalog.Table {
 // Convert returns the plan that converts a result of Unconverted, or nil if it needs none. Names in literals are looked up in
 // c.SearchPath.
 func Convert(ctx context.Context, id object.OID, c bind.Config) (*plan.Plan, error) {
-	b := &core.Binder{Binder: bind.New(ctx, c)}
+	b := &core.Binder{Binder: dml.New(ctx, c)}
 	p, err := convert(ctx, b, id)
 	if p == nil && err == nil {
 		return nil, nil

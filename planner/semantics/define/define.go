@@ -13,12 +13,13 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/define/routines"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
 	"github.com/ssmr/ssmr/planner/semantics/define/types"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// Statement binds a DDL statement and returns its plan. Any other statement is bound as by bind.Statement.
+// Statement binds a DDL statement and returns its plan. Any other statement is bound as by dml.Statement.
 func Statement(ctx context.Context, stmt ast.Statement, c bind.Config) (*plan.Plan, error) {
-	b := &core.Binder{Binder: bind.New(ctx, c)}
+	b := &core.Binder{Binder: dml.New(ctx, c)}
 	p, err := statement(ctx, b, stmt)
 	if err == nil {
 		err = tables.CheckSequencesExist(b)

@@ -1,7 +1,7 @@
 // Package define binds DDL statements: CREATE, ALTER, DROP, COMMENT, GRANT and similar statements, including those
 // for roles, placement policies and partitions.
 //
-//	p, err := define.Statement(ctx, stmt, bind.Config{Catalog: snapshot, PlacementPolicies: policies})
+//	p, err := define.Statement(ctx, stmt, config)
 //
 // The package reads a catalog snapshot and changes nothing. The root of the returned plan holds the new descriptors
 // and the versions of the descriptors that they replace. planner/execute submits the change to the oracle, which

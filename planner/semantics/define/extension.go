@@ -11,11 +11,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
 	"github.com/ssmr/ssmr/planner/semantics/define/routines"
 	"github.com/ssmr/ssmr/planner/semantics/define/types"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -48,7 +48,7 @@ func createExtension(b *core.Binder, s *ast.CreateExtension) (*plan.Plan, error)
 	}
 	schema, err := b.CreationSchema(name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if err := checkExtensionNames(b, x.Name, schema); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func createExtension(b *core.Binder, s *ast.CreateExtension) (*plan.Plan, error)
 // routine there.
 func checkExtensionNames(b *core.Binder, extension string, schema object.OID) error {
 	for d := range b.Config.Catalog.Definitions.Values() {
-		isNamesake := d.Routine != nil && d.Schema == schema && bind.ExtensionOfFunction(d.Routine.Name) == extension
+		isNamesake := d.Routine != nil && d.Schema == schema && resolve.ExtensionOfFunction(d.Routine.Name) == extension
 		if isNamesake && routines.HasBuiltinSignature(d.Routine) && !b.Names.MayReplaceExtensionFunction(d) {
 			return pgerror.New(routines.DuplicateFunction, "function %q already exists with same argument types", d.Routine.Name)
 		}

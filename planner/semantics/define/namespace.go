@@ -7,10 +7,10 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -18,7 +18,7 @@ import (
 func existingSchema(b *core.Binder, name ast.Ident) (*catalog.Schema, error) {
 	s := b.Config.Catalog.Schema(name.Name)
 	if s == nil {
-		return nil, bind.UndefinedSchemaError(name.Name)
+		return nil, resolve.UndefinedSchemaError(name.Name)
 	}
 	b.Privileges.RequireOwnership(s.ID, catalog.SchemaClass)
 	return s, nil

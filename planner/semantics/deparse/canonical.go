@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 )
 
 // canonicalText collects the tables and the references of a text that is being stored.
@@ -29,7 +30,7 @@ func newCanonicalText(m *bind.Bindings, owner catalog.StoredText) *canonicalText
 	own := catalog.ReferencedTable{}
 	switch {
 	case owner.IsCondition():
-		own = bind.NewNamedTable(owner.Table.Name, owner.Table)
+		own = resolve.NewNamedTable(owner.Table.Name, owner.Table)
 		own.Used = m.Tables()[0].Used
 	case owner.Routine != nil:
 		own.Name = owner.Routine.Name
@@ -40,7 +41,7 @@ func newCanonicalText(m *bind.Bindings, owner catalog.StoredText) *canonicalText
 	for _, was := range m.Tables()[1:] {
 		at := c.indexOf(was.Table)
 		if t := m.Catalog.TableByOID(was.Table); at == 0 && t != nil {
-			at, c.tables = len(c.tables), append(c.tables, bind.NewNamedTable("", t))
+			at, c.tables = len(c.tables), append(c.tables, resolve.NewNamedTable("", t))
 		}
 		if now := &c.tables[at]; at > 0 {
 			now.Used = slices.Compact(slices.Sorted(slices.Values(slices.Concat(now.Used, was.Used))))

@@ -9,12 +9,13 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // Text returns a stored text as SQL that has the same meaning in the session that names belongs to. It has no semicolon.
 func Text(ctx context.Context, text catalog.StoredText, c bind.Config, names Names) (string, error) {
-	m, err := bind.Describe(ctx, text, c)
+	m, err := dml.Describe(ctx, text, c)
 	if err != nil {
 		return "", err
 	}
@@ -23,7 +24,7 @@ func Text(ctx context.Context, text catalog.StoredText, c bind.Config, names Nam
 
 // Pretty is like Text for a view, but spells the expressions as PostgreSQL does if it can.
 func Pretty(ctx context.Context, text catalog.StoredText, c bind.Config, names Names) (string, error) {
-	m, err := bind.Describe(ctx, text, c)
+	m, err := dml.Describe(ctx, text, c)
 	if err != nil {
 		return "", err
 	}
@@ -61,7 +62,7 @@ func Store(m *bind.Bindings, owner catalog.StoredText, b *bind.Binder) (*catalog
 		return nil, err
 	}
 	owner.View = w.stored.finish(sql)
-	again, err := bind.Describe(b.Context, owner, b.Config)
+	again, err := dml.Describe(b.Context, owner, b.Config)
 	if e := pgerror.As(err); e != nil && e.Code == pgerror.SyntaxError {
 		return nil, pgerror.New(pgerror.InternalError, "could not store the definition: %s", e.Message).WithDetail("%s", owner.AsStored())
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/statistics"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/prepared"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/session/sessionobj"
@@ -245,15 +246,19 @@ func (pl *Planner) BindConfig(ctx context.Context, st *prepared.Statement, snap 
 		checkRoutine = nil
 	}
 	return bind.Config{
+		Environment: resolve.Environment{
+			Catalog: snap, Database: pl.Conn.Database, SearchPath: pl.Names.Path.Schemas, TempSchema: pl.Names.TempSchema,
+			Role: pl.Identity.Role(), Notice: derived.Execution.Notice,
+		},
 		Routine: st.Scope, CheckRoutine: checkRoutine,
-		Catalog: snap, PlacementPolicies: pl.Policies, Params: st.Declared, Peek: st.Peek, Values: st.Values, Cursor: st.Cursor,
+		PlacementPolicies: pl.Policies, Params: st.Declared, Peek: st.Peek, Values: st.Values, Cursor: st.Cursor,
 		DefaultPlacement: pl.DefaultPlacement, SchemaPlacement: derived.SchemaPlacement,
-		Database: pl.Conn.Database, InitialDatabase: pl.InitialDatabase,
-		User: pl.Identity.CurrentUser(), SessionUser: pl.Identity.SessionUser(), Role: pl.Identity.Role(),
-		SearchPath: pl.Names.Path.Schemas, CreationSchema: pl.Names.Path.Target, TempSchema: pl.Names.TempSchema,
-		Format: derived.Format, Rules: derived.Plan.Rules, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
+		InitialDatabase: pl.InitialDatabase,
+		User:            pl.Identity.CurrentUser(), SessionUser: pl.Identity.SessionUser(),
+		CreationSchema: pl.Names.Path.Target,
+		Format:         derived.Format, Rules: derived.Plan.Rules, Replica: derived.Plan.Replica, NoRowSecurity: derived.NoRowSecurity, ForwardReferences: derived.NoBodyChecks,
 		Tenant: derived.Plan.Tenant, Parse: dialect.Parse, ParseSetting: pl.Settings.ParseStored, Session: pl.Functions,
-		Notice: derived.Execution.Notice, Reserve: pl.Frame.Reserve, TimeSlices: pl.TimeSlices,
+		Reserve: pl.Frame.Reserve, TimeSlices: pl.TimeSlices,
 		ReservePlanMemory: func(bytes int64) error { return pl.Frame.PlanGrowthMemory.Add(ctx, bytes) },
 		Rows:              func(t *catalog.Table) (int64, bool) { return pl.Sizes.Rows(ctx, t) },
 		Statistics:        func(t *catalog.Table) *statistics.Table { return pl.Sizes.statistics(ctx, t) },

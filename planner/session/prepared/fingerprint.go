@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/plancache"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 	"github.com/ssmr/ssmr/planner/syntax/dialect/lexer"
@@ -18,7 +18,7 @@ import (
 // (they have the same fingerprint) share a plan.
 //
 // The first statement with a fingerprint is planned normally, which reveals the literals that parameters can
-// replace (bind.VisitParameterizableLiterals). The second is additionally planned with those parameters, and that plan is cached. For
+// replace (dml.VisitParameterizableLiterals). The second is additionally planned with those parameters, and that plan is cached. For
 // later statements, only the literals are parsed.
 //
 // Invariant: sharing a plan never changes the meaning of a statement. Statements with the same fingerprint are
@@ -78,7 +78,7 @@ func (f *Fingerprinted) FindParameters(tree ast.Statement) {
 		}
 	}
 	found := make([]*plancache.LiteralParam, len(literals))
-	bind.VisitParameterizableLiterals(tree, func(_ *ast.Expr, l *ast.Literal) {
+	dml.VisitParameterizableLiterals(tree, func(_ *ast.Expr, l *ast.Literal) {
 		if p, ok := at[l.Position()]; ok && f.Text(p) == l.Text {
 			found[p.Literal] = &p
 		}
@@ -140,7 +140,7 @@ func (f *Fingerprinted) ParseTemplate(ctx context.Context, text string) (*Statem
 		at[f.position(p)] = i + 1
 		st.Declared = append(st.Declared, f.declaredType(p))
 	}
-	bind.VisitParameterizableLiterals(tree, func(slot *ast.Expr, l *ast.Literal) {
+	dml.VisitParameterizableLiterals(tree, func(slot *ast.Expr, l *ast.Literal) {
 		if n := at[l.Position()]; n > 0 {
 			*slot = &ast.Param{Pos: l.Pos, Number: n}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/settings"
 	"github.com/ssmr/ssmr/planner/session/txnblock"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -224,7 +224,7 @@ func (ss *Settings) ParseStored(st *ast.Set) (name, value string, err error) {
 	if st.Values == nil {
 		return key, "", nil
 	}
-	if value, err = settings.TextOf(known, st, bind.BuiltinType); err == nil && known != nil {
+	if value, err = settings.TextOf(known, st, resolve.BuiltinType); err == nil && known != nil {
 		written := value
 		value, err = ss.parse(known, value)
 		if known.HasUnit() { // values with units are displayed as they were written
@@ -400,7 +400,7 @@ func (ss *Settings) SetStatement(st *ast.Set) error {
 		return ss.Reset(st.Name, local)
 	}
 	known, _ := settings.Find(st.Name)
-	value, err := settings.TextOf(known, st, bind.BuiltinType)
+	value, err := settings.TextOf(known, st, resolve.BuiltinType)
 	if err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/session/txnblock"
 )
@@ -183,7 +183,7 @@ func (sq *Sequences) SetVal(name string, value int64, taken bool) (int64, error)
 // temporary sequence of another session.
 func (sq *Sequences) checkPrivilege(seq *catalog.Definition, any privilege.Set) error {
 	if catalog.IsOtherTempSchema(sq.Catalog.Current().SchemaName(seq.Schema), sq.Names.TempSchema) {
-		return bind.OtherSessionTempError()
+		return resolve.OtherSessionTempError()
 	}
 	need := catalog.RequiredPrivilege{OID: seq.OID, Class: catalog.SequenceClass, Rights: any, Any: true}
 	if sq.Identity.Actor().CheckPrivilege(&need) == nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/dialect"
 )
 
@@ -29,7 +30,7 @@ type Catalog struct {
 func NewCatalog() *Catalog {
 	s := &catalog.Snapshot{Partitions: []catalog.Partition{{ID: 1}, {ID: 2}}, Schemas: catalog.NewSchemaSet(catalog.SystemSchemas()...)}
 	s.Cluster.Version = format.Supported().Max
-	return &Catalog{next: 100, Snapshot: s, Base: bind.Config{Catalog: s, PlacementPolicies: placementPolicies{s}, Database: "app",
+	return &Catalog{next: 100, Snapshot: s, Base: bind.Config{Environment: resolve.Environment{Catalog: s, Database: "app"}, PlacementPolicies: placementPolicies{s},
 		Parse: dialect.Parse, Session: &sqlfn.Session{TransactionTime: 86400_000_000}}}
 }
 

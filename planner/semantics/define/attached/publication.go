@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -135,7 +136,7 @@ func publishedSchema(b *core.Binder, o ast.PublicationObject) (*catalog.Schema, 
 	}
 	switch {
 	case schema == nil:
-		return nil, bind.UndefinedSchemaError(o.Schema)
+		return nil, resolve.UndefinedSchemaError(o.Schema)
 	case catalog.IsSystemSchema(schema.ID) || snap.TemporarySchema(schema.ID):
 		return nil, pgerror.New(pgerror.InvalidParameterValue, "cannot add schema %q to publication", schema.Name).
 			WithDetail("This operation is not supported for system schemas and temporary schemas.")
@@ -147,7 +148,7 @@ func publishedSchema(b *core.Binder, o ast.PublicationObject) (*catalog.Schema, 
 func publishedTable(b *core.Binder, o ast.PublicationObject) (t *catalog.Table, columns []int, err error) {
 	found, err := b.Names.LookupForDDL(*o.Table)
 	if err != nil {
-		return nil, nil, bind.WithoutPosition(err)
+		return nil, nil, resolve.WithoutPosition(err)
 	}
 	kind := ""
 	switch t = found.Table; {

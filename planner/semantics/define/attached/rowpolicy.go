@@ -11,10 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
-	"github.com/ssmr/ssmr/planner/semantics/deparse"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -32,10 +31,10 @@ func alterRowSecurity(ctx context.Context, b *core.Binder, tag string, name ast.
 			out.Notices = append(out.Notices, core.SkipNotice("relation %q does not exist", name.Name))
 			return p, nil
 		}
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if base.View != nil {
-		return nil, bind.NotTableError(base.Name)
+		return nil, resolve.NotTableError(base.Name)
 	}
 	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := &tables.Alterer{Builder: tables.Builder{Binder: b, Table: tables.CloneTable(base), HasPrimaryKey: true}, Base: base, Plan: out}
@@ -132,7 +131,7 @@ func policyCondition(a *tables.Alterer, c *ast.Condition) (*catalog.StoredExpr, 
 	if m == nil {
 		return &catalog.StoredExpr{Text: strings.TrimSpace(c.Text), Expr: encoded}, nil
 	}
-	stored, err := deparse.Store(m, catalog.StoredText{Table: a.Table}, a.Binder.Binder)
+	stored, err := a.Binder.Store(m, catalog.StoredText{Table: a.Table})
 	if err != nil {
 		return nil, err
 	}

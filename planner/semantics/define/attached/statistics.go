@@ -11,9 +11,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -30,11 +30,11 @@ func CreateStatistics(b *core.Binder, s *ast.CreateStatistics) (*plan.Plan, erro
 	}
 	t, err := statisticsTable(b, s.Table)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	schema, err := b.CreationSchema(s.Name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
 	d := catalog.Definition{Class: catalog.StatisticsClass, Schema: schema, Name: s.Name.Name, Statistics: &catalog.StatisticsObject{Table: t.OID}}
@@ -122,7 +122,7 @@ func ExistingStatistics(b *core.Binder, n ast.TableName) (*catalog.Definition, e
 	if n.Schema != "" {
 		schema := b.Names.LookupSchema(n.Schema)
 		if schema == nil {
-			return nil, bind.UndefinedSchemaError(n.Schema)
+			return nil, resolve.UndefinedSchemaError(n.Schema)
 		}
 		path = []object.OID{schema.ID}
 	}
@@ -131,7 +131,7 @@ func ExistingStatistics(b *core.Binder, n ast.TableName) (*catalog.Definition, e
 			return d, nil
 		}
 	}
-	return nil, pgerror.New(pgerror.UndefinedObject, "statistics object %q does not exist", bind.QualifiedName(n))
+	return nil, pgerror.New(pgerror.UndefinedObject, "statistics object %q does not exist", resolve.QualifiedName(n))
 }
 
 // IsMissingObject reports whether IF EXISTS turns the error of a lookup into a notice.
@@ -145,7 +145,7 @@ func AlterStatistics(b *core.Binder, s *ast.AlterStatistics) (*plan.Plan, error)
 	p := &plan.Plan{Tag: "ALTER STATISTICS", Root: out}
 	old, err := ExistingStatistics(b, s.Name)
 	if s.IfExists && IsMissingObject(err) {
-		out.Notices = []plan.Notice{core.SkipNotice("statistics object %q does not exist", bind.QualifiedName(s.Name))}
+		out.Notices = []plan.Notice{core.SkipNotice("statistics object %q does not exist", resolve.QualifiedName(s.Name))}
 		return p, nil
 	} else if err != nil {
 		return nil, err
@@ -203,7 +203,7 @@ func DropStatistics(b *core.Binder, s *ast.DropStatistics) (*plan.Plan, error) {
 	for _, n := range s.Names {
 		x, err := ExistingStatistics(b, n)
 		if s.IfExists && IsMissingObject(err) {
-			d.Notices = append(d.Notices, core.SkipNotice("statistics object %q does not exist", bind.QualifiedName(n)))
+			d.Notices = append(d.Notices, core.SkipNotice("statistics object %q does not exist", resolve.QualifiedName(n)))
 			continue
 		}
 		if err = cmp.Or(err, b.Budget.Interrupted()); err != nil {

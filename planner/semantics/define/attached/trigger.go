@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -31,7 +31,7 @@ func triggerTable(b *core.Binder, name ast.TableName) (*catalog.Table, error) {
 	}
 	t, err := b.Names.LookupAlterable(name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if t.View != nil && t.View.Materialized {
 		return nil, reject("materialized views")
@@ -75,7 +75,7 @@ func newTrigger(b *core.Binder, t *catalog.Table, s *ast.CreateTrigger) (g catal
 	if s.From != nil {
 		from, err := b.Names.LookupAlterable(*s.From)
 		if err != nil {
-			return g, bind.WithoutPosition(err)
+			return g, resolve.WithoutPosition(err)
 		}
 		b.Privileges.RequireTable(from.OID, privilege.Trigger)
 		g.From = from.OID
@@ -193,12 +193,12 @@ func setTriggerFunction(b *core.Binder, g *catalog.Trigger, name ast.TableName) 
 		}
 		b.Privileges.Require(catalog.RequiredPrivilege{OID: d.OID, Class: catalog.RoutineClass, Rights: privilege.Execute})
 		if !d.Routine.Returns.Type.Is(catalog.TriggerType) {
-			return pgerror.New(pgerror.InvalidObjectDefinition, "function %s must return type trigger", bind.QualifiedName(name))
+			return pgerror.New(pgerror.InvalidObjectDefinition, "function %s must return type trigger", resolve.QualifiedName(name))
 		}
 		g.Function = d.OID
 		return nil
 	}
-	return pgerror.New(pgerror.UndefinedFunction, "function %s() does not exist", bind.QualifiedName(name))
+	return pgerror.New(pgerror.UndefinedFunction, "function %s() does not exist", resolve.QualifiedName(name))
 }
 
 // RenameTrigger binds ALTER TRIGGER ... RENAME TO.
@@ -233,12 +233,12 @@ func DropTrigger(ctx context.Context, b *core.Binder, s *ast.DropTrigger) (*plan
 	case s.IfExists && tables.IsMissingRelation(err) && s.Table.Schema != "" && b.Names.SchemaNamed(s.Table.Schema) == nil:
 		return skip("schema %q does not exist", s.Table.Schema)
 	case s.IfExists && tables.IsMissingRelation(err):
-		return skip("relation %q does not exist", bind.QualifiedName(s.Table))
+		return skip("relation %q does not exist", resolve.QualifiedName(s.Table))
 	case err != nil:
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if _, found := t.Trigger(s.Name.Name); !found && s.IfExists {
-		return skip("trigger %q for relation %q does not exist", s.Name.Name, bind.QualifiedName(s.Table))
+		return skip("trigger %q for relation %q does not exist", s.Name.Name, resolve.QualifiedName(s.Table))
 	}
 	a := tables.NewAlterer(b, t)
 	if _, err := a.ExistingTrigger(s.Name.Name); err != nil {

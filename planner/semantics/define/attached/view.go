@@ -15,7 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
-	"github.com/ssmr/ssmr/planner/semantics/deparse"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -28,7 +28,7 @@ func viewQuery(b *core.Binder, t *catalog.Table, s *ast.Select, text string, nam
 	if err != nil || t.View == nil {
 		return columns, err
 	}
-	stored, err := deparse.Store(m, catalog.StoredText{Table: t}, b.Binder)
+	stored, err := b.Store(m, catalog.StoredText{Table: t})
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func RefreshView(b *core.Binder, s *ast.RefreshView) (*plan.Plan, error) {
 	t, err := b.Names.LookupAlterable(s.Name)
 	switch {
 	case err != nil:
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	case t.View == nil:
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "\"%s\" is not a materialized view", t.Name)
 	case !t.View.Materialized:

@@ -12,14 +12,15 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/deparse"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
 
-// Binder binds DDL statements. It uses the embedded bind.Binder to resolve names and to bind queries and
+// Binder binds DDL statements. It uses the embedded dml.Binder to resolve names and to bind queries and
 // expressions.
 type Binder struct {
-	*bind.Binder
+	*dml.Binder
 	NamedSequences []*ast.Literal          // sequence names used in the statement's defaults
 	NewSequences   []*catalog.Definition   // sequences created for serial and identity columns
 	Dropping       map[object.TableID]bool // the tables that a DROP statement removes
@@ -67,6 +68,11 @@ func NewTypeRef(t datum.Type, domain *catalog.ColumnDomain) catalog.TypeRef {
 	return catalog.TypeRef{Type: t, Domain: domain.OID, DomainArray: domain.Array}
 }
 
+// Store returns the canonical form of a text that was bound as m.
+func (b *Binder) Store(m *bind.Bindings, text catalog.StoredText) (*catalog.View, error) {
+	return deparse.Store(m, text, b.Binder.Binder)
+}
+
 // ConvertTogether returns the canonical forms of texts. It returns nil if they have that form already, or if none is wanted.
 func (b *Binder) ConvertTogether(wanted func(*bind.Bindings) bool, texts ...catalog.StoredText) (stored []*catalog.View, err error) {
 	if len(texts) == 0 || texts[0].Bound {
@@ -74,7 +80,7 @@ func (b *Binder) ConvertTogether(wanted func(*bind.Bindings) bool, texts ...cata
 	}
 	bound := make([]*bind.Bindings, len(texts))
 	for i, text := range texts {
-		if bound[i], err = bind.Describe(b.Context, text, b.Config); err != nil {
+		if bound[i], err = dml.Describe(b.Context, text, b.Config); err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +95,7 @@ func (b *Binder) ConvertTogether(wanted func(*bind.Bindings) bool, texts ...cata
 		if construct := bound[i].Unconvertible; construct != "" {
 			return nil, pgerror.NotSupported("converting a definition that uses %s", construct).WithHint("Create the definition again.")
 		}
-		if stored[i], err = deparse.Store(bound[i], text, b.Binder); err != nil {
+		if stored[i], err = b.Store(bound[i], text); err != nil {
 			return nil, err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -19,11 +20,11 @@ func (b *Binder) SetCollation(c *catalog.Column, name *ast.TableName, t datum.Ty
 		return nil
 	}
 	if err := bind.CheckCollatable(t); err != nil {
-		return bind.At(err, name)
+		return resolve.At(err, name)
 	}
 	ref, err := b.Names.Collation(*name)
 	c.Collation, c.UserCollation = ref.Name, ref.OID
-	c.UsesCType = ref != bind.CollationRef{}
+	c.UsesCType = ref != resolve.CollationRef{}
 	return err
 }
 

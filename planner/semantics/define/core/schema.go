@@ -6,7 +6,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -27,7 +27,7 @@ func (b *Binder) CreationSchema(n ast.TableName) (object.OID, error) {
 	case catalog.IsOtherTempSchema(n.Schema, b.Config.TempSchema):
 		return 0, pgerror.New(pgerror.InvalidTableDefinition, "cannot create relations in temporary schemas of other sessions").At(n.Position())
 	case found == nil:
-		return 0, bind.UndefinedSchemaError(n.Schema).At(n.Position())
+		return 0, resolve.UndefinedSchemaError(n.Schema).At(n.Position())
 	default:
 		id = found.ID
 	}
@@ -45,7 +45,7 @@ func (b *Binder) SetSchemaTarget(kind string, what catalog.QualifiedName, to str
 	case to == "pg_temp", strings.HasPrefix(to, catalog.TemporaryPrefix), b.Config.Catalog.TemporarySchema(what.Schema):
 		return nil, pgerror.New(pgerror.FeatureNotSupported, "cannot move objects into or out of temporary schemas")
 	case schema == nil:
-		return nil, bind.UndefinedSchemaError(to)
+		return nil, resolve.UndefinedSchemaError(to)
 	case catalog.IsSystemSchema(schema.ID):
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to move %s %q to schema %q", kind, what.Name, to).
 			WithDetail("System catalog modifications are currently disallowed.")

@@ -8,8 +8,8 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 )
 
 // Object is a node of the dependency graph: an object that is being dropped, or one that depends on such
@@ -125,7 +125,7 @@ func DescribeDefinition(b *core.Binder, d *catalog.Definition) string {
 	}
 	for _, schema := range b.Names.SearchPath() {
 		name.Schema = schema
-		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.RelationNames && b.Names.Find(name) != (bind.ResolvedRelation{}) {
+		if found := b.Config.Catalog.Definition(name); found != nil || name.Space == catalog.RelationNames && b.Names.Find(name) != (resolve.Relation{}) {
 			if found != nil && found.OID == d.OID {
 				return d.Class.String() + " " + expr.QuoteIdent(d.Name)
 			}

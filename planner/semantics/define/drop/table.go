@@ -6,8 +6,8 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -34,7 +34,7 @@ func Table(b *core.Binder, s *ast.DropTable) (*plan.Plan, error) {
 		case t.Sequence != nil:
 			return nil, pgerror.New(pgerror.WrongObjectType, "%q is not a table", n.Name).WithHint("Use DROP SEQUENCE to remove a sequence.")
 		case t.Virtual != nil:
-			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system table", bind.QualifiedName(n))
+			return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system table", resolve.QualifiedName(n))
 		}
 		if is := t.Table.Kind(); is != kind {
 			return nil, core.ErrWrongKind(s.Kind, n.Name).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)

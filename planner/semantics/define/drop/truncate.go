@@ -8,10 +8,10 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -23,10 +23,10 @@ func Truncate(b *core.Binder, s *ast.Truncate) (*plan.Plan, error) {
 	for _, ref := range s.Tables {
 		t, err := b.Names.LookupAlterable(ref.Name)
 		if err != nil {
-			return nil, bind.WithoutPosition(err)
+			return nil, resolve.WithoutPosition(err)
 		}
 		if t.View != nil && !s.Refresh {
-			return nil, bind.NotTableError(t.Name)
+			return nil, resolve.NotTableError(t.Name)
 		}
 		if s.Refresh {
 			b.Privileges.RequireOwnership(t.OID, catalog.TableClass)

@@ -9,8 +9,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -57,7 +57,7 @@ func AlterDefaultPrivileges(b *core.Binder, s *ast.AlterDefaults) (*plan.Plan, e
 	for i, name := range s.Schemas {
 		schema := b.Config.Catalog.Schema(name.Name)
 		if schema == nil {
-			return nil, bind.UndefinedSchemaError(name.Name)
+			return nil, resolve.UndefinedSchemaError(name.Name)
 		}
 		schemas = append(schemas[:i], schema.ID)
 	}

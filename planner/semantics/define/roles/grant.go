@@ -12,9 +12,9 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/routines"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -63,7 +63,7 @@ func (g *grantBinder) bindObjects() error {
 	for _, name := range g.stmt.Tables {
 		t, err := g.binder.Names.LookupForDDL(name)
 		if err != nil {
-			return bind.WithoutPosition(err)
+			return resolve.WithoutPosition(err)
 		}
 		if t.Sequence != nil {
 			if err := g.bindSequence(t.Sequence); err != nil {
@@ -108,7 +108,7 @@ func (g *grantBinder) bindObjects() error {
 		}
 		schema := snap.Schema(name.Name)
 		if schema == nil {
-			return bind.UndefinedSchemaError(name.Name)
+			return resolve.UndefinedSchemaError(name.Name)
 		}
 		if g.stmt.On == ast.OnSchema {
 			if err := g.bindObject(schema.ID, catalog.SchemaClass, name.Name); err != nil {
@@ -236,7 +236,7 @@ func (g *grantBinder) bindType(name ast.TableName) error {
 	}
 	t, domain, err := b.Names.TypeOrDomain(ast.TypeName{Schema: name.Schema, Name: name.Name})
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	isArray := domain == nil && t.IsArray() || domain != nil && domain.Array
 	d := b.Config.Catalog.GrantableType(core.NewTypeRef(t, domain).Declared())

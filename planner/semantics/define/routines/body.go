@@ -8,7 +8,6 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
-	"github.com/ssmr/ssmr/planner/semantics/deparse"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -22,7 +21,7 @@ func bindStandardBody(b *core.Binder, d *catalog.Definition, body *ast.StandardB
 		if err != nil {
 			return err
 		}
-		stored, err := deparse.Store(m, catalog.StoredText{Routine: r}, b.Binder)
+		stored, err := b.Store(m, catalog.StoredText{Routine: r})
 		if err != nil {
 			return err
 		}

@@ -12,8 +12,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -25,7 +25,7 @@ func visibleOverloads(b *core.Binder, schema, name string, space catalog.NameKin
 	if schema != "" {
 		found := b.Names.LookupSchema(schema)
 		if found == nil {
-			return nil, bind.UndefinedSchemaError(schema)
+			return nil, resolve.UndefinedSchemaError(schema)
 		}
 		path = []object.OID{found.ID}
 	}
@@ -88,7 +88,7 @@ func HasKind(r *catalog.Routine, kind ast.RoutineKind) bool {
 
 // errRoutineLookup explains why the name of a routine did not identify one. A single match has the wrong kind.
 func errRoutineLookup(b *core.Binder, kind ast.RoutineKind, n ast.RoutineName, types []catalog.TypeRef, matches int) error {
-	name := bind.QualifiedName(n.Name)
+	name := resolve.QualifiedName(n.Name)
 	signature := name + "(" + typeNames(b, types...) + ")"
 	isBuiltin := slices.ContainsFunc(builtinFunctions(n.Name.Schema, n.Name.Name), func(f supportFunction) bool {
 		return !n.HasArgs || slices.EqualFunc(f.args, types, sameType)
@@ -134,7 +134,7 @@ func writtenSignature(n ast.RoutineName) string {
 			types = append(types, ast.TableName{Schema: t.Schema, Name: t.Name}.String())
 		}
 	}
-	return bind.QualifiedName(n.Name) + "(" + strings.Join(types, ",") + ")"
+	return resolve.QualifiedName(n.Name) + "(" + strings.Join(types, ",") + ")"
 }
 
 // supportFunction is a built-in or user-defined function that may implement an aggregate or an operator.

@@ -12,11 +12,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -34,7 +34,7 @@ func errInvalidFunction(format string, args ...any) *pgerror.Error {
 func routineSchema(b *core.Binder, name ast.TableName) (object.OID, error) {
 	schema, err := b.CreationSchema(name)
 	if err != nil {
-		return 0, bind.WithoutPosition(err)
+		return 0, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
 	return schema, nil
@@ -292,7 +292,7 @@ func Alter(b *core.Binder, s *ast.AlterRoutine) (*plan.Plan, error) {
 }
 
 func errIsAggregate(name ast.TableName) *pgerror.Error {
-	return pgerror.New(pgerror.WrongObjectType, "%q is an aggregate function", bind.QualifiedName(name))
+	return pgerror.New(pgerror.WrongObjectType, "%q is an aggregate function", resolve.QualifiedName(name))
 }
 
 // alterOverload completes ALTER for a routine or an operator. The caller has already applied a new name to d.

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -49,7 +50,7 @@ func signatureType(b *core.Binder, n ast.RoutineType) (catalog.TypeRef, error) {
 		}
 	}
 	t, domain, err := b.Names.TypeOrDomain(n.TypeName)
-	return core.NewTypeRef(t, domain), bind.WithoutPosition(err)
+	return core.NewTypeRef(t, domain), resolve.WithoutPosition(err)
 }
 
 // referencedType resolves table.column%TYPE, in which the table may be a composite type.
@@ -58,7 +59,7 @@ func referencedType(b *core.Binder, n ast.RoutineType) (catalog.TypeRef, error) 
 	if t := tables.CompositeAsTable(b, *n.Table); err != nil && t != nil {
 		found.Table = t
 	} else if err != nil {
-		return catalog.TypeRef{}, bind.WithoutPosition(err)
+		return catalog.TypeRef{}, resolve.WithoutPosition(err)
 	}
 	if found.Table == nil {
 		return catalog.TypeRef{}, pgerror.NotSupported("%%TYPE of a system relation or a sequence")
@@ -163,7 +164,7 @@ func argumentDefault(b *core.Binder, e ast.Expr, t catalog.TypeRef) ([]byte, err
 		return nil, pgerror.New(pgerror.DatatypeMismatch, "argument of DEFAULT must be type %s, not type %s", typeNames(b, t), x.Type().WithMod(-1)).At(e.Position())
 	default:
 		if x, err = tables.CoerceDefault(b, x, t.Type.WithMod(-1)); err != nil {
-			return nil, bind.At(err, e)
+			return nil, resolve.At(err, e)
 		}
 	}
 	return bind.EncodeStoredExpr(x)

@@ -15,6 +15,8 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -42,7 +44,7 @@ func Alter(ctx context.Context, b *core.Binder, s *ast.AlterTable) (*plan.Plan, 
 			return &plan.Plan{Tag: alterTag(s), Root: &plan.AlterTable{NoOp: true,
 				Notices: []plan.Notice{core.SkipNotice("relation %q does not exist", s.Table.Name.Name)}}}, nil
 		}
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(base.OID, catalog.TableClass)
 	a := NewAlterer(b, base)
@@ -199,7 +201,7 @@ func alterTableOwner(b *core.Binder, s *ast.AlterTable, x *ast.SetOwner) (*plan.
 		p.Root = &plan.ChangePrivileges{Notices: []plan.Notice{core.SkipNotice("relation %q does not exist", s.Table.Name.Name)}}
 		return p, nil
 	case err != nil:
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 	p.Root, err = changeTableOwner(b, t, x)
@@ -268,7 +270,7 @@ type Alterer struct {
 	suspended        *suspendedGroups // set from changeStorageKey to restoreGroups
 	// rewriteValues lists the columns that a table rewrite sets to new values. If RewriteFilter is not nil, only
 	// the rows that match it are rewritten.
-	rewriteValues []bind.ColumnRewrite
+	rewriteValues []dml.ColumnRewrite
 	RewriteFilter expr.Expr
 	retyped       []typeChange // type changes waiting for propagateTypeChanges
 	recollated    []object.OID // see resetCompanions
@@ -378,7 +380,7 @@ func (a *Alterer) Finish(ctx context.Context) error {
 		a.Table.Rewrites++
 	}
 	filled := func(column int) bool {
-		return slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == column })
+		return slices.ContainsFunc(a.rewriteValues, func(v dml.ColumnRewrite) bool { return v.Column == column })
 	}
 	for i, c := range a.Table.Columns {
 		if c.NotNull && !c.Dropped && i < len(a.Base.Columns) && !a.Base.Columns[i].NotNull {

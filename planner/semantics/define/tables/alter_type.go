@@ -12,6 +12,8 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -26,7 +28,7 @@ func (a *Alterer) setType(x *ast.AlterColumn, i int) error {
 	if i >= len(a.Base.Columns) {
 		return pgerror.NotSupported("ALTER COLUMN ... TYPE on a column added by the same statement").At(x.Position())
 	}
-	if c.Type != a.Base.Columns[i].Type || slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == i }) {
+	if c.Type != a.Base.Columns[i].Type || slices.ContainsFunc(a.rewriteValues, func(v dml.ColumnRewrite) bool { return v.Column == i }) {
 		return pgerror.New(pgerror.FeatureNotSupported, "cannot alter type of column %q twice", c.Name)
 	}
 	if err := a.checkNotUsedByTrigger(i); err != nil {
@@ -80,7 +82,7 @@ func (a *Alterer) setType(x *ast.AlterColumn, i int) error {
 		if err := a.prepareColumnRewrite(i, to, x.Expr == nil && (c.Type == to || c.Type.IsInteger() && to.IsInteger())); err != nil {
 			return err
 		}
-		a.rewriteValues = append(a.rewriteValues, bind.ColumnRewrite{Column: i, Value: value, HasDomain: hasDomain})
+		a.rewriteValues = append(a.rewriteValues, dml.ColumnRewrite{Column: i, Value: value, HasDomain: hasDomain})
 	}
 	if err := retypeDefault(a.Binder, c, to); err != nil {
 		return err
@@ -239,7 +241,7 @@ func (a *Alterer) conversionExpr(x *ast.AlterColumn, i int, to datum.Type) (valu
 		return nil, failure
 	}
 	if value, err = expr.Coerce(value, to, expr.Assignment); err != nil {
-		return nil, bind.At(err, x)
+		return nil, resolve.At(err, x)
 	}
 	return value, nil
 }
@@ -482,7 +484,7 @@ func (a *Alterer) rebindExpr(encoded *[]byte, column int, condition bool) error 
 	defer b.Names.RequireQualifiedOverloads()()
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+expr.FormatWithNames(x, qualifiedNames{snap: b.Config.Catalog})+"\n)")
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	written := stmt.(*ast.Select).Items[0].Expr
 	p := &bind.ClauseContext{Name: "constraints", Scope: bind.RowScope(a.Table), NoSubqueries: pgerror.NotSupported("a subquery in a constraint")}
@@ -498,7 +500,7 @@ func (a *Alterer) rebindExpr(encoded *[]byte, column int, condition bool) error 
 		err = CheckDeterministic(x)
 	}
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	*encoded = expr.Append(nil, x)
 	return nil
@@ -508,11 +510,11 @@ func (a *Alterer) rebindExpr(encoded *[]byte, column int, condition bool) error 
 func bindExprText(b *core.Binder, text string, in *bind.ClauseContext) (expr.Expr, error) {
 	stmt, err := b.Config.Parse(b.Context, "SELECT ("+text+"\n)")
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	x, err := b.Exprs.Expr(stmt.(*ast.Select).Items[0].Expr, in)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	return Fold(b, x)
 }
@@ -572,7 +574,7 @@ func (a *Alterer) extendComposites() error {
 		if c.Dropped || c.Type != old.Type || a.Binder.Config.Catalog.ExtendedFields(c.Type) == nil {
 			continue
 		}
-		rewritten := slices.ContainsFunc(a.rewriteValues, func(v bind.ColumnRewrite) bool { return v.Column == i })
+		rewritten := slices.ContainsFunc(a.rewriteValues, func(v dml.ColumnRewrite) bool { return v.Column == i })
 		if rewritten || a.Base.NeedsCurrentFields(i) || !a.Table.NeedsCurrentFields(i) {
 			continue
 		}

@@ -5,9 +5,9 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -74,7 +74,7 @@ func ViewOptions(v *catalog.View, list []ast.Option, check string) error {
 		}
 		return err
 	}); err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	v.Check = map[string]catalog.CheckOption{"local": catalog.LocalCheck, "cascaded": catalog.CascadedCheck}[check]
 	return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -112,7 +113,7 @@ func (d *Builder) columnType(c *catalog.Column, def *ast.ColumnDef) error {
 		return pgerror.New(pgerror.InvalidTableDefinition, "column %q has pseudo-type %s", c.Name, t)
 	}
 	c.Type = t
-	return bind.At(CheckColumnType(d.Binder, d.Table, t), n)
+	return resolve.At(CheckColumnType(d.Binder, d.Table, t), n)
 }
 
 func (d *Builder) columnConstraints(i int, def *ast.ColumnDef) error {
@@ -234,7 +235,7 @@ func ColumnDefault(b *core.Binder, c *catalog.Column, e ast.Expr, text string) (
 			c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 	}
 	if x, err = CoerceDefault(b, x, c.Type); err != nil {
-		return nil, bind.At(err, e)
+		return nil, resolve.At(err, e)
 	}
 	if k, ok := x.(*expr.Const); ok && k.Value.IsNull() && (c.Domain == nil || c.Domain.Array) {
 		return nil, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -253,7 +254,7 @@ func (d *Builder) addCheck(con *ast.Constraint) error {
 		return err
 	}
 	if err := CheckDeterministic(x); err != nil {
-		return bind.At(err, con.Expr)
+		return resolve.At(err, con.Expr)
 	}
 	name := con.Name
 	if name == "" {
@@ -266,7 +267,7 @@ func (d *Builder) addCheck(con *ast.Constraint) error {
 	}
 	encoded, err := bind.EncodeStoredExpr(x)
 	if err != nil {
-		return bind.At(err, con.Expr)
+		return resolve.At(err, con.Expr)
 	}
 	t.Checks = append(t.Checks, catalog.CheckConstraint{
 		Name: name, Text: strings.TrimSpace(con.Text), Expr: encoded, NotValid: con.NotValid && t.ID != 0, NoInherit: con.NoInherit,

@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -184,7 +185,7 @@ func newBound(b *core.Binder, parent *catalog.Table, name string, written *ast.P
 	if bound.To, err = endOfRange(b, parent, written.To); err != nil {
 		return nil, err
 	}
-	return bound, bind.At(checkNewBound(b, parent, name, bound), written)
+	return bound, resolve.At(checkNewBound(b, parent, name, bound), written)
 }
 
 func endOfRange(b *core.Binder, parent *catalog.Table, written []ast.Expr) (end []catalog.BoundValue, _ error) {
@@ -239,7 +240,7 @@ func boundValue(b *core.Binder, parent *catalog.Table, key catalog.IndexKey, e a
 		v, err = x.Eval(b.Env())
 	}
 	if err != nil {
-		return catalog.BoundValue{}, false, bind.At(err, e)
+		return catalog.BoundValue{}, false, resolve.At(err, e)
 	}
 	encoded, err := bind.EncodeStoredExpr(expr.NewConst(v, key.Type))
 	return catalog.BoundValue{Const: encoded}, v.IsNull(), err

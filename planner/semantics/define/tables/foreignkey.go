@@ -8,7 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -124,7 +124,7 @@ func (d *Builder) referencedTable(n *ast.TableName) (*catalog.Table, error) {
 	case d.namesNewTable(n), err == nil && found.Table != nil && found.Table.OID == d.Table.OID:
 		return withIndexesBuilt(d.Table), nil
 	case err != nil:
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	case found.Table == nil:
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied: %q is a system catalog", n.Name)
 	}

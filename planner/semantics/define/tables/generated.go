@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -35,11 +36,11 @@ func (d *Builder) bindPendingGenerated() error {
 				c.Name, c.Type.WithMod(-1), x.Type().WithMod(-1)).WithHint("You will need to rewrite or cast the expression.")
 		}
 		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
-			return bind.At(err, g.con.Expr)
+			return resolve.At(err, g.con.Expr)
 		}
 		hasDomain := d.Binder.Exprs.IsChecked(x, c.Domain) && d.Binder.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
 		if x, err = Fold(d.Binder, x); err != nil {
-			return bind.At(err, g.con.Expr)
+			return resolve.At(err, g.con.Expr)
 		}
 		if err := d.checkGenerationExpr(x, g.con); err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -26,7 +27,7 @@ import (
 func CreateIndex(ctx context.Context, b *core.Binder, s *ast.CreateIndex) (*plan.Plan, error) {
 	base, err := b.Names.LookupAlterable(s.Table)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if base.IsView() {
 		return nil, pgerror.New(pgerror.WrongObjectType, "cannot create index on relation \"%s\"", base.Name).WithDetail("This operation is not supported for views.")
@@ -528,7 +529,7 @@ func indexReadColumns(x *catalog.Index) ([]int, error) {
 func AlterIndex(ctx context.Context, b *core.Binder, s *ast.AlterIndex) (*plan.Plan, error) {
 	a, x, err := LookupIndex(b, s.Name, s.IfExists)
 	if pgerror.HasCode(err, pgerror.UndefinedObject) {
-		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(s.Name))
+		err = pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", resolve.QualifiedName(s.Name))
 	}
 	if err != nil || a.Table == nil {
 		return &plan.Plan{Tag: "ALTER INDEX", Root: a.Plan}, err
@@ -568,7 +569,7 @@ func LookupIndex(b *core.Binder, n ast.TableName, ifExists bool) (a *Alterer, x 
 			return &Alterer{Plan: &plan.AlterTable{NoOp: true, Notices: []plan.Notice{core.SkipNotice("schema %q does not exist", n.Schema)}}}, nil, nil
 		}
 		if schema == nil {
-			return &Alterer{}, nil, bind.UndefinedSchemaError(n.Schema)
+			return &Alterer{}, nil, resolve.UndefinedSchemaError(n.Schema)
 		}
 		schemas = schemas[:0:0]
 		schemas = append(schemas, schema.ID)

@@ -12,7 +12,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -41,15 +41,15 @@ func keyLocale(snap *catalog.Snapshot, t *catalog.Table, k *catalog.IndexKey) st
 	if err != nil {
 		return ""
 	}
-	explicit, implicit := bind.CollationRef{Name: k.Collation, OID: k.UserCollation}, bind.CollationRef{}
+	explicit, implicit := resolve.CollationRef{Name: k.Collation, OID: k.UserCollation}, resolve.CollationRef{}
 	expr.Walk(value, func(x expr.Expr) bool {
 		if c, ok := expr.OfCollateClause(x); ok {
-			explicit = cmp.Or(explicit, bind.CollationRef{Name: c.Name, OID: object.OID(c.OID)})
+			explicit = cmp.Or(explicit, resolve.CollationRef{Name: c.Name, OID: object.OID(c.OID)})
 		}
 		if c, ok := x.(*expr.Column); ok && c.Index < len(t.Columns) {
-			implicit = cmp.Or(implicit, bind.CollationRef{Name: t.Columns[c.Index].Collation, OID: t.Columns[c.Index].UserCollation})
+			implicit = cmp.Or(implicit, resolve.CollationRef{Name: t.Columns[c.Index].Collation, OID: t.Columns[c.Index].UserCollation})
 			if c.Typ.Is(datum.Name) {
-				implicit = cmp.Or(implicit, bind.CollationRef{Name: "C"})
+				implicit = cmp.Or(implicit, resolve.CollationRef{Name: "C"})
 			}
 		}
 		return x.Type().IsCollatable()
@@ -141,7 +141,7 @@ func (d *Builder) setKeyCollation(k *catalog.IndexKey, name *ast.TableName) erro
 	}
 	var c catalog.Column
 	if err := d.Binder.SetCollation(&c, name, k.Type); err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	k.Collation, k.UserCollation = c.Collation, c.UserCollation
 	if c.Collation == "" && c.UserCollation == 0 {

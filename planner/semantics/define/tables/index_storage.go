@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -210,7 +211,7 @@ func hasUnfrozenExprs(x *catalog.Index) bool {
 func RebuildIndexes(ctx context.Context, b *core.Binder, s *ast.RebuildIndexes) (*plan.Plan, error) {
 	base, err := b.Names.LookupAlterable(s.Table)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	a := NewAlterer(b, base)
 	a.resetCompanions(func(x *catalog.Index) bool {

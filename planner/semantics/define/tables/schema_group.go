@@ -11,8 +11,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/sqlquote"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -138,7 +138,7 @@ func PlaceNewSchema(ctx context.Context, b *core.Binder, s *catalog.Schema) erro
 	if e := pgerror.As(err); e != nil && e.Detail == "" {
 		e.WithDetail("Parameter %q sets the placement of new schemas.", catalog.SchemaPlacementSetting)
 	}
-	return bind.WithoutPosition(err)
+	return resolve.WithoutPosition(err)
 }
 
 // optionsAfter returns the complete option list that a statement gives a schema. As for a table, a new policy discards the
@@ -175,7 +175,7 @@ func AlterSchemaPlacement(ctx context.Context, b *core.Binder, schema *catalog.S
 	if len(list) == 0 {
 		next.Placement = catalog.SchemaPlacement{}
 	} else if err := setSchemaPlacement(ctx, b, &next, list); err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	out := &plan.ChangeSchema{Change: catalog.SchemaChange{Schema: next}, ChangesPlacement: next.Placement != schema.Placement}
 	if !out.ChangesPlacement {

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
 )
@@ -23,7 +24,7 @@ import (
 func CreateSequence(b *core.Binder, s *ast.CreateSequence) (*plan.Plan, error) {
 	schema, err := RelationCreationSchema(b, s.Name, s.Persistence, s.Position())
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	out := &plan.ChangeDefinitions{}
 	p := &plan.Plan{Tag: "CREATE SEQUENCE", Root: out}
@@ -48,10 +49,10 @@ func namedSequence(b *core.Binder, n ast.TableName, ifExists bool) (*catalog.Def
 	t, err := b.Names.LookupForDDL(n)
 	switch e := pgerror.As(err); {
 	case e != nil && ifExists && IsMissingRelation(err):
-		skipped := core.SkipNotice(`relation "%s" does not exist`, bind.QualifiedName(n))
+		skipped := core.SkipNotice(`relation "%s" does not exist`, resolve.QualifiedName(n))
 		return nil, &skipped, nil
 	case err != nil:
-		return nil, nil, bind.WithoutPosition(err)
+		return nil, nil, resolve.WithoutPosition(err)
 	case t.Sequence == nil:
 		return nil, nil, pgerror.New(pgerror.WrongObjectType, "%q is not a sequence", n.Name)
 	}
@@ -152,7 +153,7 @@ func setSequence(b *core.Binder, d *catalog.Definition, o *ast.SequenceOptions, 
 	}
 	t, err := b.Names.LookupAlterable(name)
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	role := b.Config.Role
 	if !fresh {
@@ -166,7 +167,7 @@ func setSequence(b *core.Binder, d *catalog.Definition, o *ast.SequenceOptions, 
 	}
 	i, err := bind.ColumnByName(t, column)
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	d.Sequence.Owner = catalog.ColumnRef{Table: t.OID, Column: i + 1}
 	return nil
@@ -343,7 +344,7 @@ func CheckSequencesExist(b *core.Binder) error {
 			continue
 		}
 		if _, err := expr.ReadLiteral(l.Text, datum.RegClass, b.Config.Format); err != nil {
-			return bind.At(err, l)
+			return resolve.At(err, l)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -43,11 +44,11 @@ func (d *Builder) parentOfNewTable(s *ast.CreateTable) (parent *catalog.Table, e
 func ownTable(b *core.Binder, name ast.TableName) (*catalog.Table, error) {
 	t, err := b.Names.LookupAlterable(name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireOwnership(t.OID, catalog.TableClass)
 	if t.View != nil {
-		return nil, bind.NotTableError(t.Name)
+		return nil, resolve.NotTableError(t.Name)
 	}
 	return t, b.Privileges.ErrorOr(nil)
 }
@@ -371,7 +372,7 @@ func (a *Alterer) detach(ctx context.Context, x *ast.AttachPartition) error {
 	}
 	t, err := b.Names.LookupAlterable(x.Name)
 	if err != nil {
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	}
 	isDefault := func(t *catalog.Table) bool { return t.Subtable.Bound.Default }
 	switch {
@@ -436,9 +437,9 @@ func (a *Alterer) setInherit(x *ast.SetInherit) error {
 	parent, err := b.Names.LookupAlterable(x.Parent)
 	switch {
 	case err != nil:
-		return bind.WithoutPosition(err)
+		return resolve.WithoutPosition(err)
 	case t.View != nil:
-		return bind.NotTableError(t.Name)
+		return resolve.NotTableError(t.Name)
 	case t.HasBound():
 		return pgerror.New(pgerror.WrongObjectType, "cannot change inheritance of a partition")
 	case x.No && (t.Subtable == nil || t.Subtable.Parent != parent.OID):

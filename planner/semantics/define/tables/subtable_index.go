@@ -10,9 +10,9 @@ import (
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/semantics/subtable"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
@@ -137,7 +137,7 @@ func inheritedIndex(b *core.Binder, t *catalog.Table, name string) string {
 func attachIndex(ctx context.Context, b *core.Binder, parent *catalog.Table, name string, other ast.TableName) (*plan.Plan, error) {
 	a, _, err := LookupIndex(b, other, false)
 	if pgerror.HasCode(err, pgerror.UndefinedObject) {
-		return nil, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", bind.QualifiedName(other))
+		return nil, pgerror.New(pgerror.UndefinedTable, "relation %q does not exist", resolve.QualifiedName(other))
 	}
 	if err != nil {
 		return nil, err

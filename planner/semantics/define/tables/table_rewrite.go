@@ -7,13 +7,13 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
 )
 
 // RewriteColumn schedules a table rewrite that sets a column to x, an expression over the old row. If x is nil, the
 // column's sequence supplies the values.
 func (a *Alterer) RewriteColumn(column int, x expr.Expr) {
-	a.rewriteValues = append(a.rewriteValues, bind.ColumnRewrite{Column: column, Value: x})
+	a.rewriteValues = append(a.rewriteValues, dml.ColumnRewrite{Column: column, Value: x})
 }
 
 // overOldRow converts an expression over the rewritten row into an expression over the old row.
@@ -42,11 +42,11 @@ func (a *Alterer) rewritePlanner() func(ctx context.Context, t, old *catalog.Tab
 	switch {
 	case a.Plan.Spec.Rekeyed:
 		return func(ctx context.Context, t, old *catalog.Table) (*plan.Plan, error) {
-			return bind.PlanReinsert(ctx, config, t, old, set)
+			return dml.PlanReinsert(ctx, config, t, old, set)
 		}
 	case len(set) > 0:
 		return func(ctx context.Context, t, _ *catalog.Table) (*plan.Plan, error) {
-			return bind.PlanTableRewrite(ctx, config, t, set, where)
+			return dml.PlanTableRewrite(ctx, config, t, set, where)
 		}
 	}
 	return nil

@@ -10,10 +10,10 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/attached"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -51,7 +51,7 @@ func DatabaseCollation(b *core.Binder, l ast.Locale) (*catalog.Collation, error)
 func CreateCollation(b *core.Binder, s *ast.CreateCollation) (*plan.Plan, error) {
 	schema, err := b.CreationSchema(s.Name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	b.Privileges.RequireSchema(schema, privilege.Create)
 	d := catalog.Definition{Class: catalog.CollationClass, Schema: schema, Name: s.Name.Name}
@@ -74,9 +74,9 @@ func newCollation(b *core.Binder, s *ast.CreateCollation) (*catalog.Collation, e
 	if s.From != nil {
 		ref, err := b.Names.Collation(*s.From)
 		if err != nil {
-			return nil, bind.WithoutPosition(err)
+			return nil, resolve.WithoutPosition(err)
 		}
-		if ref == (bind.CollationRef{}) {
+		if ref == (resolve.CollationRef{}) {
 			return nil, pgerror.New(pgerror.InvalidObjectDefinition, `collation "default" cannot be copied`)
 		}
 		c := ref.In(b.Config.Catalog)
@@ -104,7 +104,7 @@ func checkNewCollationName(b *core.Binder, d *catalog.Definition) *pgerror.Error
 func ExistingCollation(b *core.Binder, n ast.TableName) (*catalog.Definition, error) {
 	ref, err := b.Names.Collation(n)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	if ref.OID == 0 {
 		return nil, pgerror.NotSupported("changing the predefined collation %q", n.Name)
@@ -150,7 +150,7 @@ func DropCollation(b *core.Binder, s *ast.DropCollation) (*plan.Plan, error) {
 	for _, n := range s.Names {
 		c, err := ExistingCollation(b, n)
 		if s.IfExists && attached.IsMissingObject(err) {
-			d.Notices = append(d.Notices, core.SkipNotice("collation %q does not exist", bind.QualifiedName(n)))
+			d.Notices = append(d.Notices, core.SkipNotice("collation %q does not exist", resolve.QualifiedName(n)))
 			continue
 		}
 		if err = cmp.Or(err, b.Budget.Interrupted()); err != nil {

@@ -11,10 +11,11 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/depend"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/dml"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -22,7 +23,7 @@ import (
 func CreateComposite(b *core.Binder, s *ast.CreateComposite) (*plan.Plan, error) {
 	schema, err := b.CreationSchema(s.Name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name, Composite: &catalog.Composite{}}
 	if err := CheckNewTypeName(b, &d); err != nil {
@@ -170,7 +171,7 @@ func alterAttribute(b *core.Binder, d *catalog.Definition, action ast.AlterActio
 func objectSelecting(b *core.Binder, d *catalog.Definition, attribute string) string {
 	snap := b.Config.Catalog
 	selects := func(text catalog.StoredText) bool {
-		return bind.SelectsField(b.Context, text, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute)
+		return dml.SelectsField(b.Context, text, b.Config, datum.Type{OID: uint32(d.OID), Mod: -1}, attribute)
 	}
 	for _, schema := range snap.Schemas.Sorted() {
 		for _, t := range snap.TablesIn(schema.ID) {

@@ -12,6 +12,7 @@ import (
 	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -19,7 +20,7 @@ import (
 func CreateDomain(b *core.Binder, s *ast.CreateDomain) (*plan.Plan, error) {
 	schema, err := b.CreationSchema(s.Name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name}
 	if err := CheckNewTypeName(b, &d); err != nil {
@@ -113,7 +114,7 @@ func domainCheck(b *core.Binder, d *catalog.Definition, c *ast.Constraint, other
 		return check, err
 	}
 	if err := tables.CheckDeterministic(x); err != nil {
-		return check, bind.At(err, c.Expr)
+		return check, resolve.At(err, c.Expr)
 	}
 	if x, err = expr.Rewrite(x, func(e expr.Expr) (expr.Expr, error) {
 		switch e := e.(type) {
@@ -144,5 +145,5 @@ func domainCheck(b *core.Binder, d *catalog.Definition, c *ast.Constraint, other
 		}
 	}
 	check.Expr, err = bind.EncodeStoredExpr(x)
-	return check, bind.At(err, c.Expr)
+	return check, resolve.At(err, c.Expr)
 }

@@ -9,10 +9,10 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/semantics/bind"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/semantics/define/drop"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
+	"github.com/ssmr/ssmr/planner/semantics/resolve"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -54,7 +54,7 @@ func checkLabels(b *core.Binder, labels []string) error {
 func CreateEnum(b *core.Binder, s *ast.CreateEnum) (*plan.Plan, error) {
 	schema, err := b.CreationSchema(s.Name)
 	if err != nil {
-		return nil, bind.WithoutPosition(err)
+		return nil, resolve.WithoutPosition(err)
 	}
 	d := catalog.Definition{Class: catalog.TypeClass, Schema: schema, Name: s.Name.Name}
 	if err := CheckNewTypeName(b, &d); err != nil {
@@ -81,11 +81,11 @@ func CheckNewTypeName(b *core.Binder, d *catalog.Definition) error {
 // existingType looks up the type that a DDL statement names.
 func existingType(b *core.Binder, n ast.TableName) (*catalog.Definition, error) {
 	if n.Schema != "" && b.Names.SchemaNamed(n.Schema) == nil {
-		return nil, bind.UndefinedSchemaError(n.Schema)
+		return nil, resolve.UndefinedSchemaError(n.Schema)
 	}
 	d := b.Names.NamedType(ast.TypeName{Pos: n.Pos, Schema: n.Schema, Name: n.Name})
 	if d == nil {
-		return nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", bind.QualifiedName(n))
+		return nil, pgerror.New(pgerror.UndefinedObject, "type %q does not exist", resolve.QualifiedName(n))
 	}
 	return d, nil
 }
@@ -182,7 +182,7 @@ func Drop(b *core.Binder, s *ast.DropType) (*plan.Plan, error) {
 		t, err := existingType(b, n)
 		switch {
 		case err != nil && s.IfExists:
-			d.Notices = append(d.Notices, core.SkipNotice("type %q does not exist", bind.QualifiedName(n)))
+			d.Notices = append(d.Notices, core.SkipNotice("type %q does not exist", resolve.QualifiedName(n)))
 			continue
 		case err != nil:
 			return nil, err
