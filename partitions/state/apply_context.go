@@ -1,8 +1,6 @@
 package state
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
@@ -14,10 +12,11 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
-// applyContext holds the state of the log entry that is being applied. Commands write to a write buffer of objects
-// and markers. The buffer is flushed to the batch at the end of the entry, or before anything iterates over the
+// applyContext holds the state of the log entry that is being applied. Commands read and write objects and markers
+// through its writeBuffer. The buffer is flushed to the batch at the end of the entry, or before anything iterates over the
 // batch. A thousand updates of one object in an entry therefore cost one read and one write of the store.
 type applyContext struct {
+	writeBuffer
 	m     *Machine
 	batch *storage.Batch
 	index uint64
@@ -27,21 +26,10 @@ type applyContext struct {
 	commitTime  hlc.Timestamp
 	changeBytes map[object.OID]int64 // size of the entry's records in each stream of the change log that it has changed
 
-	objects map[object.ID]*writes.BufferedObject
-	markers map[object.ID]*bufferedMarker
-	rows    []byte // arena for computed rows; see Clone
-	// written holds the dirty objects, in the order of their first write.
-	written     []*writes.BufferedObject
-	marked      []*bufferedMarker
-	changed     []object.ID // reusable buffer for noteChanges
-	undoObjects []objectUndo
-	undoMarkers []markerUndo
-	sizeDelta   map[object.TableID]stored.Size // size changes made by the current command
-	sizeTables  []object.TableID               // the keys of sizeDelta
-	command     uint64                         // number of the current command within the entry
-	key         []byte
-	value       []byte
-	peeked      []byte // backs the result of peek
+	changed []object.ID // reusable buffer for noteChanges
+	key     []byte
+	value   []byte
+	peeked  []byte // backs the result of peek
 
 	granted     bool          // the command comes from the lock queue and may run now
 	blocked     bool          // the command conflicts with a lock and must wait
@@ -57,36 +45,11 @@ type applyContext struct {
 	splitChanged      bool // Machine.split must be stored
 }
 
-type bufferedMarker struct {
-	id      object.ID
-	present bool
-	dirty   bool
-	marker  stored.Marker
-}
-
-type objectUndo struct {
-	cell    *writes.BufferedObject
-	present bool
-	record  objects.Record
-	command uint64
-}
-
-type markerUndo struct {
-	cell    *bufferedMarker
-	present bool
-	marker  stored.Marker
-}
-
 func (x *applyContext) reset(m *Machine, batch *storage.Batch, e replication.Entry) {
-	x.clearBuffer()
-	if x.rows = x.rows[:0]; cap(x.rows) > maxRetainedRowBytes {
-		x.rows = nil
-	}
+	x.beginEntry()
 	x.m, x.batch, x.index, x.term = m, batch, e.Index, e.Term
 	x.clock = e.Clock
 	clear(x.changeBytes)
-	x.written, x.marked = x.written[:0], x.marked[:0]
-	x.command = 0
 	x.granted, x.blocked, x.queuedCount, x.lockErr = false, false, 0, nil
 }
 
@@ -179,35 +142,10 @@ func (x *applyContext) Load(c *writes.BufferedObject) error {
 	return err
 }
 
-// assumeAbsent records in the write buffer that id has no object, which saves a lookup in the store.
-func (x *applyContext) assumeAbsent(id object.ID) {
-	if x.objects[id] == nil {
-		x.objects[id] = &writes.BufferedObject{ID: id}
-	}
-}
-
 // revision returns the revision for objects that this log entry writes.
 func (x *applyContext) revision() object.Revision {
 	return object.NewRevision(x.m.partition, x.index, false)
 }
-
-// Clone implements writes.Store. The copy is valid until the end of the log entry. A large row gets its own
-// allocation, which is never overwritten, so that the batch does not have to copy it again.
-func (x *applyContext) Clone(row []byte) []byte {
-	if len(row) >= storage.LargeValue {
-		return slices.Clone(row)
-	}
-	if len(row) > cap(x.rows)-len(x.rows) {
-		x.rows = make([]byte, 0, max(len(row), 2*cap(x.rows), 4<<10)) // earlier rows keep the old array
-	}
-	start := len(x.rows)
-	x.rows = append(x.rows, row...)
-	return x.rows[start:len(x.rows):len(x.rows)]
-}
-
-// Reserve implements writes.Store. It does nothing, because the memory that one log entry can use is already
-// bounded.
-func (x *applyContext) Reserve(int) error { return nil }
 
 // Put writes an object. The row is retained until the end of the log entry.
 func (x *applyContext) Put(c *writes.BufferedObject, r objects.Record) {
@@ -228,28 +166,14 @@ func (x *applyContext) Remove(c *writes.BufferedObject) {
 }
 
 func (x *applyContext) set(c *writes.BufferedObject, present bool, r objects.Record, d stored.Size) {
-	x.undoObjects = append(x.undoObjects, objectUndo{c, c.Present, c.Record, c.Command})
-	if !c.Dirty {
-		c.Dirty = true
-		x.written = append(x.written, c)
-		if c.Present {
-			c.OldSize = c.Record.Size(c.ID)
-		}
-		c.HadSummary, c.IndexesUnchanged = c.Present && c.Record.RowBytes() >= indexes.MinSummarizedRowBytes, true
-	}
+	x.markDirty(c)
 	if c.IndexesUnchanged && !x.indexesUnaffected {
 		c.IndexesUnchanged = false
 		if x.m.live.Indexed > 0 && c.OldIndexEntries == nil {
 			c.OldIndexEntries = x.Clone(x.indexEntriesOf(c))
 		}
 	}
-	c.Present, c.Record, c.Command = present, r, x.command
-	x.adjustSize(c.ID.Table(), d)
-}
-
-// tableHasNoMarkers reports whether id's table has no markers at all.
-func (x *applyContext) tableHasNoMarkers(id object.ID) bool {
-	return x.m.sizes.byTable[id.Table()].Markers == 0
+	x.putObject(c, present, r, d)
 }
 
 func (x *applyContext) lookupBufferedMarker(id object.ID) (*bufferedMarker, error) {
@@ -321,66 +245,8 @@ func (x *applyContext) setMarker(id object.ID, present bool, m stored.Marker) er
 	if c.present && c.marker.DepartedAt > 0 && (m.DepartedAt == 0 || m.Upto < c.marker.Upto) {
 		x.m.Departures.MarkerRemoved(id.Table(), x.index)
 	}
-	x.undoMarkers = append(x.undoMarkers, markerUndo{c, c.present, c.marker})
-	d := stored.Size{}
-	if c.present {
-		d.Markers--
-	}
-	if present {
-		d.Markers++
-	}
-	c.present, c.marker = present, m
-	if !c.dirty {
-		c.dirty = true
-		x.marked = append(x.marked, c)
-	}
-	x.adjustSize(id.Table(), d)
+	x.putMarker(c, present, m)
 	return nil
-}
-
-func (x *applyContext) adjustSize(t object.TableID, d stored.Size) {
-	if _, known := x.sizeDelta[t]; !known {
-		x.sizeTables = append(x.sizeTables, t)
-	}
-	x.sizeDelta[t] = x.sizeDelta[t].Plus(d)
-	x.m.sizes.add(t, d)
-}
-
-// begin starts a new command. A later undo rolls back to this point.
-func (x *applyContext) begin() {
-	x.command++
-	x.undoObjects, x.undoMarkers = x.undoObjects[:0], x.undoMarkers[:0]
-	clear(x.sizeDelta)
-	x.sizeTables = x.sizeTables[:0]
-}
-
-// discardBuffer rolls back the current command by discarding the whole write buffer. The command must have started
-// with a flush, so that the buffer holds only its writes.
-func (x *applyContext) discardBuffer() {
-	x.written, x.marked = x.written[:0], x.marked[:0]
-	x.clearBuffer()
-	x.undoSizes()
-	x.begin()
-}
-
-// undo rolls back the current command's changes to the write buffer.
-func (x *applyContext) undo() {
-	for i := len(x.undoObjects) - 1; i >= 0; i-- {
-		u := x.undoObjects[i]
-		u.cell.Present, u.cell.Record, u.cell.Command = u.present, u.record, u.command
-	}
-	for i := len(x.undoMarkers) - 1; i >= 0; i-- {
-		u := x.undoMarkers[i]
-		u.cell.present, u.cell.marker = u.present, u.marker
-	}
-	x.undoSizes()
-	x.begin()
-}
-
-func (x *applyContext) undoSizes() {
-	for _, t := range x.sizeTables {
-		x.m.sizes.add(t, stored.Size{}.Minus(x.sizeDelta[t]))
-	}
 }
 
 // flush writes the buffered objects and markers to the batch and empties the write buffer.
@@ -406,7 +272,6 @@ func (x *applyContext) flush() {
 			x.batch.Delete(x.key)
 		}
 	}
-	x.written, x.marked = x.written[:0], x.marked[:0]
 	x.clearBuffer()
 }
 
@@ -458,24 +323,6 @@ func (x *applyContext) writeObject(c *writes.BufferedObject) {
 		x.batch.Delete(stored.AppendObjectKey(nil, stored.PrefixRowSummaries, c.ID))
 	}
 }
-
-// clearBuffer empties the write buffer without writing it.
-func (x *applyContext) clearBuffer() {
-	x.objects, x.markers = clearedMap(x.objects), clearedMap(x.markers)
-}
-
-// clearedMap returns an empty map. It reuses m only if m is small, because a map that once was large stays slow to
-// clear.
-func clearedMap[V any](m map[object.ID]V) map[object.ID]V {
-	if len(m) > 128 {
-		return make(map[object.ID]V)
-	}
-	clear(m)
-	return m
-}
-
-// maxRetainedRowBytes limits the size of the row arena that is reused from one log entry to the next.
-const maxRetainedRowBytes = 1 << 20
 
 // finish completes the log entry by writing the buffered objects, the sizes and the command outcomes to the
 // batch.

@@ -18,7 +18,6 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/reads"
 	"github.com/ssmr/ssmr/partitions/state/schema"
 	"github.com/ssmr/ssmr/partitions/state/stored"
-	"github.com/ssmr/ssmr/partitions/state/writes"
 )
 
 // Events holds optional callbacks that report what the machine has applied. They run on the apply goroutine and
@@ -102,10 +101,7 @@ func New(partition object.PartitionID, limits Limits, events Events) *Machine {
 	m.transactions.maxEffectBytes = limits.StagedBytes
 	m.locks.HasStaged = m.applyCtx.hasStaged
 	m.locks.Hides = m.transactions.hides
-	m.applyCtx = applyContext{
-		objects: make(map[object.ID]*writes.BufferedObject), markers: make(map[object.ID]*bufferedMarker),
-		sizeDelta: make(map[object.TableID]stored.Size), changeBytes: make(map[object.OID]int64),
-	}
+	m.applyCtx = applyContext{writeBuffer: newWriteBuffer(&m.sizes), changeBytes: make(map[object.OID]int64)}
 	return m
 }
 
