@@ -263,7 +263,7 @@ func (r *reader) body() Body {
 		return r.loadIndex()
 	case kindPrepare, kindPrepareDefersIndexes:
 		b := r.prepare()
-		b.DefersIndexes = kind == kindPrepareDefersIndexes
+		b.Bulk.DefersIndexes = kind == kindPrepareDefersIndexes
 		return b
 	case kindPrepareOptions:
 		return r.prepareWithOptions()

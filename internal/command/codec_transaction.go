@@ -84,9 +84,9 @@ const (
 )
 
 func appendPrepareKind(dst []byte, p *Prepare) []byte {
-	options := flag(p.DefersIndexes, optionDefersIndexes) | flag(p.Sparse, optionSparse) |
+	options := flag(p.Bulk.DefersIndexes, optionDefersIndexes) | flag(p.Bulk.Sparse, optionSparse) |
 		flag(p.LocksTables, optionLocksTables) | flag(p.Unlimited, optionUnlimited) | flag(len(p.Receipt) > 0, optionReceipt) |
-		flag(p.Revision != 0, optionRevision) | flag(p.ReservesRange, optionReservesRange)
+		flag(p.Revision != 0, optionRevision) | flag(p.Bulk.ReservesRange, optionReservesRange)
 	switch options {
 	case 0:
 		return append(dst, kindPrepare)
@@ -120,8 +120,8 @@ func (r *reader) prepareWithOptions() *Prepare {
 	p := r.prepare()
 	p.Receipt = receipt
 	p.Revision = revision
-	p.ReservesRange = options&optionReservesRange != 0
-	p.DefersIndexes, p.Sparse = options&optionDefersIndexes != 0, options&optionSparse != 0
+	p.Bulk.ReservesRange = options&optionReservesRange != 0
+	p.Bulk.DefersIndexes, p.Bulk.Sparse = options&optionDefersIndexes != 0, options&optionSparse != 0
 	p.LocksTables, p.Unlimited = options&optionLocksTables != 0, options&optionUnlimited != 0
 	return p
 }
@@ -129,7 +129,7 @@ func (r *reader) prepareWithOptions() *Prepare {
 func appendPrepare(dst []byte, p *Prepare) []byte {
 	flags := flag(p.Wait, prepareWaits) | flag(p.More, prepareMore) | flag(p.Continues, prepareContinues) |
 		flag(p.Placed, preparePlaced) | flag(p.Evaluated != nil, prepareEvaluated) |
-		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.BulkLoadSpans) > 0, prepareBulkLoad) | flag(len(p.DependentLocks) > 0, prepareLockDependent)
+		flag(p.Grant != (LockGrant{}), prepareGranted) | flag(len(p.Bulk.Spans) > 0, prepareBulkLoad) | flag(len(p.DependentLocks) > 0, prepareLockDependent)
 	dst = append(dst, flags)
 	dst = appendTransaction(dst, p.Transaction)
 	dst = wire.AppendUvarints(dst, p.Participants)
@@ -141,8 +141,8 @@ func appendPrepare(dst []byte, p *Prepare) []byte {
 	if p.Grant != (LockGrant{}) {
 		dst = appendGrant(dst, p.Grant)
 	}
-	if len(p.BulkLoadSpans) > 0 {
-		dst = appendSpans(dst, p.BulkLoadSpans)
+	if len(p.Bulk.Spans) > 0 {
+		dst = appendSpans(dst, p.Bulk.Spans)
 	}
 	if len(p.DependentLocks) > 0 {
 		dst = AppendRowLocks(dst, p.DependentLocks)
@@ -191,7 +191,7 @@ func (r *reader) prepare() *Prepare {
 		p.Grant = r.grant()
 	}
 	if flags&prepareBulkLoad != 0 {
-		p.BulkLoadSpans = r.spans()
+		p.Bulk.Spans = r.spans()
 	}
 	if flags&prepareLockDependent != 0 {
 		if p.DependentLocks = r.rowLocks(); len(p.DependentLocks) == 0 || p.Owner.IsZero() {

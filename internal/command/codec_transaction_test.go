@@ -49,7 +49,7 @@ func transactionBodies() []Body {
 			Transaction: exampleID, Participants: []object.PartitionID{2, 3}, Owner: exampleOwner, Grant: LockGrant{Term: 3, Number: 1},
 			DependentLocks: []RowLocks{{Mode: ForKeyShare, IDs: []object.ID{"a", "b"}}, {Mode: ForUpdate, Spans: []Span{TableSpan(7)}}},
 		},
-		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, BulkLoadSpans: []Span{TableSpan(7)}},
+		&Prepare{Transaction: exampleID, Participants: []object.PartitionID{2}, More: true, Bulk: BulkPart{Spans: []Span{TableSpan(7)}}},
 		&Prepare{
 			Transaction: exampleID, Participants: []object.PartitionID{2}, Part: *examplePart(),
 			Evaluated: &LeaderEvaluation{Term: 7, Results: []*Result{{Affected: 3, Rows: [][]byte{{1}}}, {}}, RowsOmitted: true, Exclusive: true},

@@ -38,9 +38,9 @@ func (d *Decoder) trim() {
 	}
 	p := &d.prepare
 	p.Participants, p.Part.Tables, p.Part.Writes = retainIfSmall(p.Participants), retainIfSmall(p.Part.Tables), retainIfSmall(p.Part.Writes)
-	if len(p.BulkLoadSpans) > 0 && cap(p.Part.Effects) <= maxRetainedLoadEffects { // the next command is probably a similar bulk load batch
+	if len(p.Bulk.Spans) > 0 && cap(p.Part.Effects) <= maxRetainedLoadEffects { // the next command is probably a similar bulk load batch
 		clear(p.Part.Effects)
-		p.BulkLoadSpans = nil
+		p.Bulk.Spans = nil
 	} else {
 		p.Part.Effects = retainIfSmall(p.Part.Effects)
 	}

@@ -89,9 +89,9 @@ func TestFormatOfCommands(t *testing.T) {
 
 	g.Constants("bulk loads of version 13", formattest.Names{"reserves range": optionReservesRange})
 	logged(g, "prepare that reserves a range", func(p *Prepare) {
-		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, ReservesRange: true}
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Bulk: BulkPart{ReservesRange: true}}
 	})
-	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.ReservesRange} })
+	formattest.Skip(g, func(p *BulkPart) []any { return []any{&p.ReservesRange} })
 
 	g.Constants("prepare options of version 13", formattest.Names{"revision": optionRevision})
 	logged(g, "prepare with a chosen revision", func(p *Prepare) {
@@ -115,16 +115,17 @@ func TestFormatOfCommands(t *testing.T) {
 		"locks tables": optionLocksTables, "unlimited": optionUnlimited, "sparse lock": LockSparse,
 	})
 	logged(g, "prepare with options", func(p *Prepare) {
-		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Sparse: true, LocksTables: true, Unlimited: true}
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Bulk: BulkPart{Sparse: true}, LocksTables: true, Unlimited: true}
 	})
-	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.Sparse, &p.LocksTables, &p.Unlimited} })
+	formattest.Skip(g, func(p *BulkPart) []any { return []any{&p.Sparse} })
+	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.LocksTables, &p.Unlimited} })
 
 	g.Constants("command kinds of version 10", formattest.Names{"install and build": kindInstallAndBuild, "load index": kindLoadIndex, "prepare that defers indexes": kindPrepareDefersIndexes})
 	logged(g, "load index", func(b *LoadIndex) { b.Entries = AppendIndexEntry(nil, []byte("key"), []byte{1}) })
 	logged(g, "prepare that defers indexes", func(p *Prepare) {
-		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, BulkLoadSpans: p.BulkLoadSpans, DefersIndexes: true}
+		*p = Prepare{Transaction: p.Transaction, Participants: []object.PartitionID{1}, Bulk: BulkPart{Spans: p.Bulk.Spans, DefersIndexes: true}}
 	})
-	formattest.Skip(g, func(p *Prepare) []any { return []any{&p.DefersIndexes} })
+	formattest.Skip(g, func(p *BulkPart) []any { return []any{&p.DefersIndexes} })
 
 	header := &Command{ID: formattest.Fill[object.CommandID](g), Acknowledged: 300, Body: &RaiseVersionFloor{Floor: 1}}
 	formattest.Binary(g, "command header", header, formattest.Appender(AppendCommand), DecodeCommand)

@@ -46,21 +46,7 @@ type Prepare struct {
 	// the Writes create without a location version get the version of that assignment.
 	Placed bool
 	Part   TransactionPart
-	// BulkLoadSpans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
-	// individual objects. Only Part.Tables and Part.Effects may then be set, and each effect must be in these ranges.
-	// Unless Sparse is set, it must create an object. The sender must not write an object twice in one transaction.
-	// The transaction's last command must also set BulkLoadSpans.
-	BulkLoadSpans []Span
-	// DefersIndexes lets a bulk load fill an empty table without maintaining its local indexes. They are then unbuilt,
-	// and are built again after the transaction.
-	DefersIndexes bool
-	// Sparse makes a bulk load lock its spans in the mode LockSparse. Its effects may then also update an object, delete
-	// it, or check that it is absent. Its first and last commands must have no effects.
-	Sparse bool
-	// ReservesRange asks the partition to write one span of a sparse bulk load in place. Part.Ranges holds only that span, and
-	// the leader checks that it is empty. Vote.InPlace reports success. Otherwise the command has no effect, and the bulk load
-	// may continue. It needs format.ReservedRanges.
-	ReservesRange bool
+	Bulk   BulkPart
 	// LocksTables replaces the locks of Part with locks on their whole tables.
 	LocksTables bool
 	// Unlimited lifts the limits on the locks and the staged bytes of one transaction.
@@ -73,6 +59,25 @@ type Prepare struct {
 	// Evaluated is set by the partition's leader if it evaluated TransactionPart.Ranges and TransactionPart.Writes before proposing the
 	// command.
 	Evaluated *LeaderEvaluation
+}
+
+// BulkPart holds the fields of a Prepare that belongs to a BulkLoad. It is zero otherwise.
+type BulkPart struct {
+	// Spans marks the command as part of a BulkLoad. The partition locks these key ranges instead of
+	// individual objects. Only Part.Tables and Part.Effects may then be set, and each effect must be in these ranges.
+	// Unless Sparse is set, it must create an object. The sender must not write an object twice in one transaction.
+	// The transaction's last command must also set Spans.
+	Spans []Span
+	// DefersIndexes lets a bulk load fill an empty table without maintaining its local indexes. They are then unbuilt,
+	// and are built again after the transaction.
+	DefersIndexes bool
+	// Sparse makes a bulk load lock its spans in the mode LockSparse. Its effects may then also update an object, delete
+	// it, or check that it is absent. Its first and last commands must have no effects.
+	Sparse bool
+	// ReservesRange asks the partition to write one span of a sparse bulk load in place. Part.Ranges holds only that span, and
+	// the leader checks that it is empty. Vote.InPlace reports success. Otherwise the command has no effect, and the bulk load
+	// may continue. It needs format.ReservedRanges.
+	ReservesRange bool
 }
 
 // LeaderEvaluation marks a Prepare that the leader evaluated before proposing it. The leader has validated the
@@ -482,7 +487,7 @@ type BulkLoad struct {
 	// DefersIndexes and Sparse are the same as in Prepare.
 	DefersIndexes bool
 	Sparse        bool
-	// ReservesRanges lets the coordinator send Prepare.ReservesRange. The coordinator clears it after a failed attempt.
+	// ReservesRanges lets the coordinator send BulkPart.ReservesRange. The coordinator clears it after a failed attempt.
 	ReservesRanges bool
 	// Stream produces all objects of the bulk load. It passes them to the StageFunc as Effects, a few thousand at a
 	// time, and gets back one vote per part, in order. A part without a yes vote was not staged, and may be resent

@@ -64,7 +64,7 @@ var UnneededRows = Feature{13}
 // SharedStatistics lets nodes exchange table statistics, and lets a job renew them.
 var SharedStatistics = Feature{13}
 
-// ReservedRanges lets a bulk load write in place into a table that has rows. See command.Prepare.ReservesRange.
+// ReservedRanges lets a bulk load write in place into a table that has rows. See command.BulkPart.ReservesRange.
 var ReservedRanges = Feature{13}
 
 // PackedSortKeys lets a collated index store shorter sort keys. See collatefn.PackedVersion.

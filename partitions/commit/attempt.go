@@ -255,10 +255,10 @@ func (x *attempt) sendChunks(ctx context.Context, s *participantState, wait bool
 		}
 		// Only the last chunk, which lacks More, prepares the participant. After a crash before it, recovery finds the
 		// participant unprepared and discards the staged chunks.
-		b := &command.Prepare{Wait: wait, More: len(s.chunks) > 1, Part: s.chunks[0].part, BulkLoadSpans: x.bulkLoad.Spans}
+		b := &command.Prepare{Wait: wait, More: len(s.chunks) > 1, Part: s.chunks[0].part, Bulk: command.BulkPart{Spans: x.bulkLoad.Spans}}
 		x.completePrepare(s, b)
 		lockTimeout := time.Duration(0)
-		if b.Sparse {
+		if b.Bulk.Sparse {
 			b.Wait, lockTimeout = true, bulkLoadLockTimeout
 		} else if wait && (p != x.participants[0] || b.LocksTables && b.Continues) {
 			lockTimeout = rpc.LockHolderTimeout // avoid a deadlock with a session that waits for this attempt's locks
@@ -305,8 +305,8 @@ func (x *attempt) completePrepare(s *participantState, b *command.Prepare) {
 	b.Owner, b.Grant = x.owner, s.grant
 	b.Continues = s.sent > 0
 	b.Revision = x.revision
-	if len(b.BulkLoadSpans) > 0 {
-		b.Sparse = x.bulkLoad.Sparse
+	if len(b.Bulk.Spans) > 0 {
+		b.Bulk.Sparse = x.bulkLoad.Sparse
 	} else {
 		b.Unlimited, b.LocksTables = true, needsTableLocks(s.part)
 	}

@@ -69,7 +69,7 @@ func (x *attempt) lockBulkLoad() error {
 		for _, c := range splitIntoChunks(s.part) {
 			commands = append(commands, &command.Prepare{Part: c.part})
 		}
-		for _, b := range append(commands, &command.Prepare{BulkLoadSpans: x.bulkLoad.Spans}) {
+		for _, b := range append(commands, &command.Prepare{Bulk: command.BulkPart{Spans: x.bulkLoad.Spans}}) {
 			vote := x.sendNonFinal(s, b, rpc.LockHolderTimeout)
 			if vote == nil || !vote.Yes() {
 				s.vote = vote
@@ -88,7 +88,7 @@ func (x *attempt) awaitSharedRanges() error {
 	for i := range x.states {
 		sending.Go(func() {
 			s := &x.states[i]
-			if vote := x.sendNonFinal(s, &command.Prepare{BulkLoadSpans: x.bulkLoad.Spans}, bulkLoadLockTimeout); vote == nil || !vote.Yes() {
+			if vote := x.sendNonFinal(s, &command.Prepare{Bulk: command.BulkPart{Spans: x.bulkLoad.Spans}}, bulkLoadLockTimeout); vote == nil || !vote.Yes() {
 				s.vote = vote
 				failed.Store(true)
 			}
@@ -166,14 +166,14 @@ func (x *attempt) sendBatch(s *participantState, part command.TransactionPart, r
 		s.loadedSpan = spans[at]
 		if reserves {
 			ranges := []command.ReadRange{{Table: spans[at].Start.Table(), Spans: []command.Span{spans[at]}}}
-			vote := x.sendNonFinal(s, &command.Prepare{ReservesRange: true, Part: command.TransactionPart{Tables: part.Tables, Ranges: ranges}}, 0)
+			vote := x.sendNonFinal(s, &command.Prepare{Bulk: command.BulkPart{ReservesRange: true}, Part: command.TransactionPart{Tables: part.Tables, Ranges: ranges}}, 0)
 			if vote == nil {
 				return nil
 			}
 			s.reserved = s.reserved || vote.InPlace
 		}
 	}
-	vote := x.sendNonFinal(s, &command.Prepare{Part: part, BulkLoadSpans: spans, DefersIndexes: x.bulkLoad.DefersIndexes}, bulkLoadLockTimeout)
+	vote := x.sendNonFinal(s, &command.Prepare{Part: part, Bulk: command.BulkPart{Spans: spans, DefersIndexes: x.bulkLoad.DefersIndexes}}, bulkLoadLockTimeout)
 	if s.reserved && vote != nil && vote.Rejection != nil && vote.Rejection.Reason == command.NotArrived {
 		return nil // the arrival may be waiting for the reservation, which only an abort ends
 	}
@@ -188,7 +188,7 @@ func (x *attempt) sendNonFinal(s *participantState, b *command.Prepare, lockTime
 		s.err = client.NotExecuted(x.ctx, s.partition)
 		return nil
 	}
-	b.Wait = !b.ReservesRange
+	b.Wait = !b.Bulk.ReservesRange
 	b.More = true
 	x.completePrepare(s, b)
 	outcome, err := x.c.client.SendWithLockTimeout(x.ctx, s.partition, lockTimeout, b)

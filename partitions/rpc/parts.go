@@ -50,9 +50,9 @@ func AddWriteLocks(q *rowlocks.Request, w *command.Write) {
 // AddPrepareLocks adds to q the row locks that b needs.
 func AddPrepareLocks(q *rowlocks.Request, b *command.Prepare) {
 	q.Owner, q.Writes = b.Owner, true
-	if len(b.BulkLoadSpans) > 0 {
-		if len(b.Part.Effects) == 0 && !b.Sparse { // only the first and last command; the state machine's locks cover the rest
-			q.Spans = append(q.Spans, b.BulkLoadSpans...)
+	if len(b.Bulk.Spans) > 0 {
+		if len(b.Part.Effects) == 0 && !b.Bulk.Sparse { // only the first and last command; the state machine's locks cover the rest
+			q.Spans = append(q.Spans, b.Bulk.Spans...)
 		}
 		return
 	}

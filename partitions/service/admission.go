@@ -291,7 +291,7 @@ func writeSetOf(body command.Body) (w writeSet) {
 	case *command.Write:
 		w.add(b)
 	case *command.Prepare:
-		if b.Sparse && b.More { // evaluations do not see its effects before the last command
+		if b.Bulk.Sparse && b.More { // evaluations do not see its effects before the last command
 			break
 		}
 		for i := range b.Part.Effects {
@@ -303,7 +303,7 @@ func writeSetOf(body command.Body) (w writeSet) {
 			w.add(part)
 		}
 		if !b.More {
-			w.spans = append(w.spans, b.BulkLoadSpans...)
+			w.spans = append(w.spans, b.Bulk.Spans...)
 		}
 	case *command.Depart:
 		if !b.CopyOnly {

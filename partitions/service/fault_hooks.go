@@ -41,7 +41,7 @@ func (a *logAdmission) passProposal(ctx context.Context, point func(crashpoint.H
 	if a.crashPoints == nil {
 		return
 	}
-	if b, ok := body.(*command.Prepare); ok && len(b.BulkLoadSpans) > 0 {
+	if b, ok := body.(*command.Prepare); ok && len(b.Bulk.Spans) > 0 {
 		ctx = crashpoint.Within(ctx, crashpoint.BulkLoad)
 	}
 	point(a.crashPoints, ctx, crashpoint.Proposal{Command: body})

@@ -86,7 +86,7 @@ type evaluatedChange struct {
 func validatesOnLeader(body command.Body, commands int) bool {
 	threshold := inject.Shrink(inject.LeaderEvaluation, minLeaderValidated, 3)
 	b, ok := body.(*command.Prepare)
-	if !ok || len(b.Part.Effects) < threshold || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.BulkLoadSpans) > 0 {
+	if !ok || len(b.Part.Effects) < threshold || len(b.Participants) != commands || b.More || b.Continues || b.Placed || len(b.Part.Writes)+len(b.Bulk.Spans) > 0 {
 		return false
 	}
 	n := 0
@@ -228,7 +228,7 @@ func (v *leaderEvaluation) run(ctx context.Context, all bool) (*command.Vote, er
 // validate checks that the key ranges and objects that the transaction read are unchanged. If the sorted list of
 // changed IDs is not nil, it checks only the objects in that list and the ranges that contain one of them.
 func (v *leaderEvaluation) validate(ctx context.Context, changed []object.ID) (*command.Vote, error) {
-	if b, ok := v.body.(*command.Prepare); ok && b.ReservesRange {
+	if b, ok := v.body.(*command.Prepare); ok && b.Bulk.ReservesRange {
 		return v.validateReservation(ctx, b)
 	}
 	part := command.TransactionPart{Tables: v.part.Tables, Effects: v.validated}

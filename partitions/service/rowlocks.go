@@ -391,7 +391,7 @@ func changesExistingRows(body command.Body) bool {
 	case *command.Write:
 		return changes(b)
 	case *command.Prepare:
-		return len(b.Part.Effects)+len(b.BulkLoadSpans) > 0 || slices.ContainsFunc(b.Part.Writes, changes)
+		return len(b.Part.Effects)+len(b.Bulk.Spans) > 0 || slices.ContainsFunc(b.Part.Writes, changes)
 	}
 	return true
 }

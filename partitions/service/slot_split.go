@@ -100,7 +100,7 @@ func (r *replica) postponesForSplit(body command.Body) bool {
 			return len(large) > 0
 		}
 	case *command.Prepare:
-		if b.ReservesRange {
+		if b.Bulk.ReservesRange {
 			return r.switchGate.awaitsBegin(time.Now())
 		}
 		return b.More && !b.Continues && r.machine.AwaitsSwitch() && r.switchGate.isClosed(time.Now())

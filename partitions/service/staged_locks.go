@@ -83,7 +83,7 @@ func (r *replica) isBeingLoaded(id object.ID) bool {
 // transaction has locked, the outcome becomes command.RowLocked, and the coordinator must abort its attempt.
 func (r *replica) checkStagedBatch(body command.Body, outcome any) any {
 	b, ok := body.(*command.Prepare)
-	if !ok || !b.Sparse || len(b.Part.Effects) == 0 {
+	if !ok || !b.Bulk.Sparse || len(b.Part.Effects) == 0 {
 		return outcome
 	}
 	if vote, ok := outcome.(*command.Vote); ok && vote.Yes() && r.locks.BlocksWrites(b.Owner, rpc.EffectIDs(b.Part.Effects)) {

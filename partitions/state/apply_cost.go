@@ -266,7 +266,7 @@ func (m *Machine) Cost(body command.Body) time.Duration {
 	case *command.Write:
 		cost = m.targetsCost(v, b) + m.updateCost(b)
 	case *command.Prepare:
-		if inPlace := m.transactions.writesInPlace(b); inPlace || b.Sparse {
+		if inPlace := m.transactions.writesInPlace(b); inPlace || b.Bulk.Sparse {
 			each := objectCost
 			if inPlace {
 				each = inPlaceCost

@@ -54,13 +54,13 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]stored.Effect, *command.Vot
 	if len(part.Ranges)+len(part.Writes) > 0 {
 		return nil, malformedPrepare("bulk load contains ranges or writes"), nil
 	}
-	if p.b.Sparse {
+	if p.b.Bulk.Sparse {
 		if vote, err := p.checkCopies(); vote != nil || err != nil {
 			return nil, vote, err
 		}
 	}
 	effects := make([]stored.Effect, len(part.Effects))
-	c := bulkLoadCheck{x: x, sparse: p.b.Sparse, revision: p.stagedRevision()}
+	c := bulkLoadCheck{x: x, sparse: p.b.Bulk.Sparse, revision: p.stagedRevision()}
 	for i := range part.Effects {
 		e := &part.Effects[i]
 		if !p.allowsInBulkLoad(e) {
@@ -81,8 +81,8 @@ func (p *prepareExecution) checkBulkLoadObjects() ([]stored.Effect, *command.Vot
 }
 
 func (p *prepareExecution) allowsInBulkLoad(e *command.Effect) bool {
-	return (e.Kind == command.EffectPut || p.b.Sparse && (e.Kind == command.EffectDelete || e.Revision == 0)) &&
-		slices.ContainsFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Has(e.ID) })
+	return (e.Kind == command.EffectPut || p.b.Bulk.Sparse && (e.Kind == command.EffectDelete || e.Revision == 0)) &&
+		slices.ContainsFunc(p.b.Bulk.Spans, func(s command.Span) bool { return s.Has(e.ID) })
 }
 
 // bulkLoadCheck validates the effects of one command of a bulk load.

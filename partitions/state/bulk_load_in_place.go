@@ -32,7 +32,7 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 		return nil
 	}
 	id := list[0].ID
-	span := p.b.BulkLoadSpans[slices.IndexFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Has(id) })]
+	span := p.b.Bulk.Spans[slices.IndexFunc(p.b.Bulk.Spans, func(s command.Span) bool { return s.Has(id) })]
 	if slices.ContainsFunc(list, func(e command.Effect) bool { return !span.Has(e.ID) }) {
 		return nil
 	}
@@ -40,11 +40,11 @@ func (p *prepareExecution) inPlaceBulkLoad(t *transaction) *stored.BulkLoad {
 		return &t.BulkLoads[i]
 	}
 	table := x.m.live.Tables.Get(id.Table())
-	needsIndexes := len(table.Indexes)+len(table.Unbuilt) > 0 && !p.b.DefersIndexes
+	needsIndexes := len(table.Indexes)+len(table.Unbuilt) > 0 && !p.b.Bulk.DefersIndexes
 	if needsIndexes || !x.fillsWithoutReservation(table) || !x.mayHide(t, table, span) {
 		return nil
 	}
-	if p.b.Sparse {
+	if p.b.Bulk.Sparse {
 		if x.othersHaveLocks(t, span) {
 			return nil
 		}
@@ -179,7 +179,7 @@ func (x *applyContext) removeBulkLoads(t *transaction, ended func(stored.BulkLoa
 // writesInPlace reports whether the command continues a bulk load that is being written in place.
 func (l *transactionTable) writesInPlace(b *command.Prepare) bool {
 	list := b.Part.Effects
-	return len(b.BulkLoadSpans) > 0 && len(list) > 0 && l.hidesInPlace(b.Transaction, list[0].ID, list[len(list)-1].ID)
+	return len(b.Bulk.Spans) > 0 && len(list) > 0 && l.hidesInPlace(b.Transaction, list[0].ID, list[len(list)-1].ID)
 }
 
 // hidesInPlace reports whether a transaction hides both ids.

@@ -21,7 +21,7 @@ func TestBulkLoad(t *testing.T) {
 	f := loaded(t, 10)
 	piece := func(n int, more, continues bool, list ...command.Effect) *command.Prepare {
 		b := stages(n, list...)
-		b.BulkLoadSpans, b.More, b.Continues = []command.Span{span(5, 1000)}, more, continues
+		b.Bulk.Spans, b.More, b.Continues = []command.Span{span(5, 1000)}, more, continues
 		return b
 	}
 	var rows []command.Effect
@@ -80,7 +80,7 @@ func TestBulkLoadInPlace(t *testing.T) {
 	without, with := empty(), empty()
 	piece := func(more, continues bool, list ...command.Effect) *command.Prepare {
 		b := stages(1, list...)
-		b.BulkLoadSpans, b.More, b.Continues = []command.Span{span(5, 1000)}, more, continues
+		b.Bulk.Spans, b.More, b.Continues = []command.Span{span(5, 1000)}, more, continues
 		return b
 	}
 	rows := []command.Effect{puts(100, 1, 0), puts(102, 2, 0), puts(103, 3, 0)}

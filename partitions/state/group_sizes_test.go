@@ -199,7 +199,7 @@ func (m *sizeModel) load(group int, table object.TableID) {
 	}
 	m.txns++
 	for i, b := range []*command.Prepare{sparseBatch(m.txns), sparseBatch(m.txns, list...), sparseEnd(m.txns)} {
-		b.Continues, b.BulkLoadSpans = i > 0, wholeTable(table)
+		b.Continues, b.Bulk.Spans = i > 0, wholeTable(table)
 		b.Part.Tables = []command.TableVersion{{Table: table, Schema: schemaVersion}}
 		f.yes(b)
 	}

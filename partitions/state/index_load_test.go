@@ -146,7 +146,7 @@ func TestBulkLoadDefersIndexes(t *testing.T) {
 		f.build(staticTable, indexN)
 		piece := func(more, continues bool, list ...command.Effect) *command.Prepare {
 			b := stages(1, list...)
-			b.BulkLoadSpans, b.More, b.Continues, b.DefersIndexes = []command.Span{span(5, 1000)}, more, continues, true
+			b.Bulk.Spans, b.More, b.Continues, b.Bulk.DefersIndexes = []command.Span{span(5, 1000)}, more, continues, true
 			return b
 		}
 		f.yes(piece(true, false, puts(100, 1, 0)))

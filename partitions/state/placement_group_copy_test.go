@@ -415,7 +415,7 @@ func TestRestartDuringStalledCopy(t *testing.T) {
 // A bulk load that hits a hidden row of a copy is redirected, and does not report a duplicate key.
 func TestHiddenRowsAreNotDuplicates(t *testing.T) {
 	_, b, _ := copied(t)
-	b.says("a load", &command.Prepare{Transaction: tx(1), Participants: two, BulkLoadSpans: wholeTable(groupTable), Part: command.TransactionPart{
+	b.says("a load", &command.Prepare{Transaction: tx(1), Participants: two, Bulk: command.BulkPart{Spans: wholeTable(groupTable)}, Part: command.TransactionPart{
 		Tables:  []command.TableVersion{{Table: groupTable, Schema: schemaVersion}},
 		Effects: []command.Effect{effectOn(memberID(t, groupTable, 7, 4), 0, command.EffectPut, 0, rowOf(7, 4, "x"))},
 	}}, "elsewhere")

@@ -39,10 +39,10 @@ type prepareExecution struct {
 // sets x.blocked and the vote must be ignored.
 func (x *applyContext) prepare(b *command.Prepare) (*command.Vote, error) {
 	p := &prepareExecution{x: x, b: b, t: x.m.transactions.byID[b.Transaction], buffer: &x.staging}
-	if b.ReservesRange {
+	if b.Bulk.ReservesRange {
 		return p.reserveRange()
 	}
-	if len(b.BulkLoadSpans) > 0 {
+	if len(b.Bulk.Spans) > 0 {
 		return p.prepareBulkLoad()
 	}
 	// Every check precedes the first change of state, so a no vote needs no rollback. It also precedes the yes vote, because
@@ -116,7 +116,7 @@ func (p *prepareExecution) admit() (*command.Vote, error) {
 		return malformedPrepare("participants are out of order"), nil
 	case b.Placed && !p.singleEntry:
 		return malformedPrepare("location assignment outside a single-entry commit"), nil
-	case b.Sparse && (len(b.BulkLoadSpans) == 0 || len(b.Part.Effects) > 0 && !(b.More && b.Continues)):
+	case b.Bulk.Sparse && (len(b.Bulk.Spans) == 0 || len(b.Part.Effects) > 0 && !(b.More && b.Continues)):
 		return malformedPrepare("sparse bulk load without locked spans"), nil
 	case len(b.Part.Writes) > maxPartWrites:
 		return malformedPrepare("too many writes"), nil
@@ -206,7 +206,7 @@ func (p *prepareExecution) checkSchema() (*command.Vote, error) {
 // writesTo reports whether the command has effects on a table, or belongs to a bulk load of it.
 func (p *prepareExecution) writesTo(table object.TableID) bool {
 	return slices.ContainsFunc(p.b.Part.Effects, func(e command.Effect) bool { return e.Kind != command.EffectNone && e.ID.Table() == table }) ||
-		slices.ContainsFunc(p.b.BulkLoadSpans, func(s command.Span) bool { return s.Start.Table() == table })
+		slices.ContainsFunc(p.b.Bulk.Spans, func(s command.Span) bool { return s.Start.Table() == table })
 }
 
 // checkCopies rejects a write to a reference table whose sender does not know the partition that has most recently been
@@ -319,7 +319,7 @@ func (p *prepareExecution) checkLocks() (*command.Vote, error) {
 		has = p.t.held.Count()
 	}
 	switch {
-	case p.b.Sparse: // it adds only a few ranges
+	case p.b.Bulk.Sparse: // it adds only a few ranges
 	case has+more > maxTransactionLocks && !p.b.Unlimited:
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction locks more than %d objects or ranges in one partition", maxTransactionLocks)}, nil
@@ -560,7 +560,7 @@ func (p *prepareExecution) stage() (*command.Vote, error) {
 	if p.t != nil {
 		staged += p.t.Bytes
 	}
-	if staged > maxStagedBytes && !b.Unlimited && len(b.BulkLoadSpans) == 0 {
+	if staged > maxStagedBytes && !b.Unlimited && len(b.Bulk.Spans) == 0 {
 		return &command.Vote{Err: pgerror.New(pgerror.ProgramLimitExceeded,
 			"transaction changes more than %d bytes in one partition", maxStagedBytes)}, nil
 	}

@@ -19,7 +19,7 @@ const firstReserved, endReserved = 1000, 1100
 
 func rangeBatch(list ...command.Effect) *command.Prepare {
 	b := sparseBatch(1, list...)
-	b.BulkLoadSpans = []command.Span{span(firstReserved, endReserved)}
+	b.Bulk.Spans = []command.Span{span(firstReserved, endReserved)}
 	return b
 }
 
@@ -35,10 +35,10 @@ func (f *fixture) reserve(revision object.Revision) bool {
 	first.Continues = false
 	f.yes(first)
 	b := stages(1)
-	b.More, b.Continues, b.ReservesRange = true, true, true
+	b.More, b.Continues, b.Bulk.ReservesRange = true, true, true
 	b.Revision = revision
 	b.Evaluated = &command.LeaderEvaluation{}
-	b.Part.Ranges = []command.ReadRange{{Table: staticTable, Spans: first.BulkLoadSpans}}
+	b.Part.Ranges = []command.ReadRange{{Table: staticTable, Spans: first.Bulk.Spans}}
 	return f.says("reserve", b, "yes").(*command.Vote).InPlace
 }
 

@@ -409,7 +409,7 @@ func TestSlotSplitWithBulkLoads(t *testing.T) {
 	f, key := s.source, s.key(true)
 	load := func(n int) *command.Vote {
 		b := stages(n, puts(key, 1, 0))
-		b.BulkLoadSpans = wholeTable(staticTable)
+		b.Bulk.Spans = wholeTable(staticTable)
 		return f.do(b).(*command.Vote)
 	}
 	if !load(1).InPlace {

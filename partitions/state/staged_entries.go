@@ -20,7 +20,7 @@ type effectStager struct {
 }
 
 func (p *prepareExecution) newStager(t *transaction) effectStager {
-	return effectStager{x: p.x, t: t, mayBegin: (p.b.Unlimited || p.b.Sparse) && t.State == command.TransactionPreparing}
+	return effectStager{x: p.x, t: t, mayBegin: (p.b.Unlimited || p.b.Bulk.Sparse) && t.State == command.TransactionPreparing}
 }
 
 // stage is like applyContext.stage. exists is false if the object is known not to be stored.

@@ -15,7 +15,7 @@ import (
 // sparseBatch returns a command that continues the sparse bulk load of transaction n.
 func sparseBatch(n int, list ...command.Effect) *command.Prepare {
 	b := stages(n, list...)
-	b.BulkLoadSpans, b.Sparse, b.More, b.Continues = append(wholeTable(directoryTable), wholeTable(staticTable)...), true, true, true
+	b.Bulk.Spans, b.Bulk.Sparse, b.More, b.Continues = append(wholeTable(directoryTable), wholeTable(staticTable)...), true, true, true
 	return b
 }
 
@@ -165,7 +165,7 @@ func TestSparseBulkLoadIsInPlaceOnlyIfAlone(t *testing.T) {
 			f.beginSparse(2)
 		}
 		b := sparseBatch(1, puts(1, 0, 0), checksAbsence(2))
-		b.DefersIndexes = true
+		b.Bulk.DefersIndexes = true
 		if inPlace := f.says("a batch", b, "yes").(*command.Vote).InPlace; inPlace != alone {
 			t.Errorf("in place: %v, want %v", inPlace, alone)
 		}
@@ -199,7 +199,7 @@ func TestReadsWaitOnlyForDecision(t *testing.T) {
 				f.beginSparse(1, list...)
 			} else {
 				first := stages(1, list...)
-				first.More, first.LocksTables, last.Sparse, last.BulkLoadSpans = true, locking == "tables", false, nil
+				first.More, first.LocksTables, last.Bulk.Sparse, last.Bulk.Spans = true, locking == "tables", false, nil
 				f.yes(first)
 			}
 			expect("staged", before)

@@ -36,7 +36,7 @@ func (l *Table) requester(body command.Body) requester {
 	var r requester
 	switch b := body.(type) {
 	case *command.Prepare:
-		r.id, r.sparse, r.validatedRanges = b.Transaction, b.Sparse, b.Evaluated != nil && !b.LocksTables
+		r.id, r.sparse, r.validatedRanges = b.Transaction, b.Bulk.Sparse, b.Evaluated != nil && !b.LocksTables
 	case *command.Arrive:
 		return requester{fromOracle: true, arrives: true}
 	case *command.Depart, *command.InstallTable, *command.DropTable:

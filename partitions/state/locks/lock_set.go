@@ -85,7 +85,7 @@ func (f *LockSet) SetFrom(body command.Body) {
 	case *command.Write:
 		f.addWrite(b)
 	case *command.Prepare:
-		if len(b.BulkLoadSpans) > 0 {
+		if len(b.Bulk.Spans) > 0 {
 			f.addBulkLoad(b)
 			return
 		}
@@ -166,17 +166,17 @@ func (f *LockSet) widenToTables() {
 func (f *LockSet) addBulkLoad(b *command.Prepare) {
 	mode := command.LockExclusive
 	switch {
-	case b.Sparse && len(b.Part.Effects) > 0:
+	case b.Bulk.Sparse && len(b.Part.Effects) > 0:
 		for i := range b.Part.Effects {
 			f.add(b.Part.Effects[i].ID, mode)
 		}
 		return
-	case b.Sparse:
+	case b.Bulk.Sparse:
 		mode = command.LockSparse
 	case b.More:
 		mode = command.LockBulkLoad
 	}
-	for _, s := range b.BulkLoadSpans {
+	for _, s := range b.Bulk.Spans {
 		f.Ranges = append(f.Ranges, Range{s, mode})
 	}
 }

@@ -52,7 +52,7 @@ type BulkLoad struct {
 	// log cannot record the rows.
 	Revision object.Revision
 	// Next is the id at which a commit continues to record the rows, or an abort to delete them. It is empty unless the range was
-	// reserved by command.Prepare.ReservesRange.
+	// reserved by command.BulkPart.ReservesRange.
 	Next object.ID
 }
 

@@ -187,7 +187,7 @@ func (c *bulkCommit) await(ctx context.Context) {
 }
 
 // finish is called after the commit and the release of the locks. It waits for the local indexes that partitions have
-// not maintained (see command.Prepare.DefersIndexes).
+// not maintained (see command.BulkPart.DefersIndexes).
 func (c *bulkCommit) finish(ctx context.Context) {
 	mgr := c.buffer.mgr
 	mgr.bulkCommits.Add(1)
