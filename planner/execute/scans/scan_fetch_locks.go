@@ -19,16 +19,18 @@ type fetchLocks struct {
 }
 
 // WorksOnFetch reports whether the statement has found its rows, and will lock each one or call its functions when it is fetched.
-func (sc *Scanner) WorksOnFetch() bool { return sc.fetch.active || sc.Settings.FetchInput != nil }
+func (sc *Scanner) WorksOnFetch() bool {
+	return sc.locking.fetch.active || sc.Settings.FetchInput != nil
+}
 
 // ExpectRows promises that the next n rows will be fetched, so that they can be locked together.
-func (sc *Scanner) ExpectRows(n int64) { sc.fetch.expected = n }
+func (sc *Scanner) ExpectRows(n int64) { sc.locking.fetch.expected = n }
 
 // fetchBatchRows returns the number of rows that a stage may lock together. If it has a plan.Demand, needed is the number of
 // rows that will still be read, or negative if that is unknown.
 func (sc *Scanner) fetchBatchRows(d *plan.Demand, needed int64) int {
 	if d == nil {
-		needed = sc.fetch.expected
+		needed = sc.locking.fetch.expected
 	}
 	return int(max(1, min(needed, int64(sc.Tx.Locks.BatchSize()))))
 }
@@ -80,7 +82,7 @@ func (r *lockingScan) openFetchLocker(ctx context.Context) error {
 	r.rows = f
 	r.writeSeq = r.tx.ReadWriteSet().WriteSeq()
 	if r.s.Demand == nil {
-		r.sc.fetch.active = true
+		r.sc.locking.fetch.active = true
 	}
 	if err := f.advance(ctx); err != nil {
 		r.Close()
@@ -210,6 +212,6 @@ func (sc *Scanner) lockRowsOnFetch(ctx context.Context, locker *rowLocker) (_ op
 		}
 	}
 	sc.FreezeLazyParams()
-	sc.fetch.active = true
+	sc.locking.fetch.active = true
 	return locker, nil
 }

@@ -9,36 +9,12 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
-
-// A join with a locking clause is computed without locks, and plan.LockRows then locks the objects that make up the
-// result rows. If an object changed before it was locked, the statement is restarted. The statement usually keeps
-// its locks across the restart, so that these objects cannot change again. The reads of the failed attempt are
-// removed from the read set, because the client has not seen them.
-
-// maxOptimisticAttempts is the number of attempts after which a statement's scans lock every row that they read, so
-// that concurrent writers cannot starve it.
-const maxOptimisticAttempts = 4
-
-// maxOrderedAttempts replaces maxOptimisticAttempts for a READ COMMITTED query with ORDER BY. Locks in another order could
-// deadlock, and the client does not expect to retry.
-const maxOrderedAttempts = 32
-
-func (sc *Scanner) keepsLockOrder(s *plan.LockRows) bool {
-	return s.Ordered && sc.Tx.BelowSerializable() && sc.Settings.Restarts < maxOrderedAttempts
-}
-
-// locksLater reports whether LockRows takes the locks, instead of the scans below it.
-func (sc *Scanner) locksLater(s *plan.LockRows) bool {
-	always := s.SkipsLocked() || s.HasSubtables() || sc.keepsLockOrder(s) || sc.Tx.RepeatableRead()
-	return sc.Tx != nil && !sc.Tx.ReadOnly() && (always || sc.Settings.Restarts < maxOptimisticAttempts)
-}
 
 // BeginLocking calls begin, which executes or opens a statement that has a LockRows stage, inside a transaction. All of the
 // statement's locks are held when it returns, unless it takes them on fetch.
@@ -48,22 +24,16 @@ func (sc *Scanner) BeginLocking(ctx context.Context, begin func(context.Context)
 		if q, ok := sc.Plan.Root.(*plan.Query); ok && err == nil && !plan.LocksFirst(q.Stage) {
 			err = sc.MaterializeRows(ctx)
 		}
-		switch restarts := sc.Settings.Restarts; {
-		case !routing.IsSerializationFailure(err) || !sc.outdated && (!sc.Tx.Buffer.Conflicted() || restarts >= maxOptimisticAttempts):
-			return txn.NoRetry, err
-		case sc.restartLocksOtherRows || restarts+1 >= maxOptimisticAttempts && !sc.locksInOrder:
-			return txn.RetryWithoutLocks, err
-		}
-		return txn.RetryWithLocks, err
+		return sc.locking.retryAfter(&sc.Statement, err), err
 	})
 }
 
 // WriteRowByRow makes an UPDATE or DELETE compute and lock each row only after it has written the previous one.
-func (sc *Scanner) WriteRowByRow() { sc.writesRowByRow = true }
+func (sc *Scanner) WriteRowByRow() { sc.locking.writesRowByRow = true }
 
 // openLockRows locks and materializes all rows of a LockRows stage, unless it takes its locks on fetch or row by row.
 func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
-	if !sc.locksLater(s) {
+	if !locksLater(&sc.Statement, s) {
 		return sc.Run.Open(s.Input)
 	}
 	ctx := sc.Run.Context()
@@ -74,14 +44,13 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	sc.restartLocksOtherRows = sc.restartLocksOtherRows || s.Limit != nil && !sc.Tx.BelowSerializable() && !s.Tables[0].Scan.Access.IsSingleKey()
-	sc.locksInOrder = sc.locksInOrder || sc.keepsLockOrder(s) || s.HasSubtables()
+	sc.locking.noteStage(&sc.Statement, s)
 	input, err := sc.Run.Open(s.Input)
 	if err != nil {
 		return nil, err
 	}
 	locker := &rowLocker{sc: sc, plan: s, input: input, needed: needed, memory: sc.Run.Memory("FOR UPDATE")}
-	if sc.writesRowByRow && s.Tables[0].Scan.Lock.Implied {
+	if sc.locking.writesRowByRow && s.Tables[0].Scan.Lock.Implied {
 		locker.rowByRow = true
 		return rowByRowLocker{locker}, nil
 	}
@@ -92,7 +61,7 @@ func (sc *Scanner) openLockRows(s *plan.LockRows) (operator.Rows, error) {
 		kept, err = sc.Run.Materialize(ctx, locker)
 	}
 	if err != nil {
-		return nil, sc.recordProvisionalReads(ctx, err)
+		return nil, sc.locking.recordProvisionalReads(ctx, &sc.Statement, err)
 	}
 	if sc.checksWrittenRows(s.Tables[0].Scan.Lock) {
 		return kept, nil
@@ -108,7 +77,7 @@ func (r rowByRowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for {
 		row, ok, err := r.rowLocker.Next(ctx)
 		if !ok {
-			return nil, false, r.sc.recordProvisionalReads(ctx, err)
+			return nil, false, r.sc.locking.recordProvisionalReads(ctx, &r.sc.Statement, err)
 		}
 		if r.changed == nil {
 			return row, true, nil
@@ -177,7 +146,7 @@ type joinedRow struct {
 func (r *rowLocker) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	for len(r.batch) == 0 {
 		if done := r.ended || r.needed == 0; done && r.changed != nil {
-			r.sc.outdated = true
+			r.sc.locking.outdated = true
 			if r.rowByRow {
 				r.sc.Tx.Locks.KeepPastSavepoint() // the rollback of the written rows must not release them
 			}
@@ -358,29 +327,4 @@ func (r *rowLocker) lockTableRows(ctx context.Context, table int) error {
 		r.batch = append(r.batch, row)
 	}
 	return nil
-}
-
-// provisionalRead is a range read that has not been added to the transaction's read set.
-type provisionalRead struct {
-	table  *catalog.Table
-	stream *partitionStream
-}
-
-// recordProvisionalReads handles an error from a LockRows stage. The error may reveal data from provisional reads,
-// so they are added to the read set and validated before the error is returned.
-func (sc *Scanner) recordProvisionalReads(ctx context.Context, err error) error {
-	reads := sc.provisionalReads
-	if p := pgerror.As(err); len(reads) == 0 || p == nil || routing.IsSerializationFailure(err) || ctx.Err() != nil {
-		return err
-	}
-	sc.provisionalReads = nil
-	for _, d := range reads {
-		if !sc.Tx.Reads.NoteRange(d.table, d.stream.readRange, true) {
-			return sc.Tx.Buffer.FailWithConflict(&command.Conflict{Table: d.table.ID})
-		}
-	}
-	if conflict := sc.Tx.Reads.FinishRead(ctx, sc.Stats, nil); conflict != nil {
-		return conflict
-	}
-	return err
 }

@@ -273,7 +273,7 @@ func (r *lockingScan) lockCandidates(ctx context.Context, list []lockCandidate) 
 			if r.s.Lock.SkipsChanged {
 				continue
 			}
-			r.sc.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
+			r.sc.locking.outdated, row = true, c.row // lock the remaining rows before the statement is restarted
 		}
 		if row == nil {
 			continue

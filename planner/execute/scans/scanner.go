@@ -37,17 +37,9 @@ type scanState struct {
 
 	attempt localAttempt
 	direct  directRows // see TryDirect
-	fetch   fetchLocks
+	locking lockingReader
 	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
 	snapshotRevisions map[object.ID]object.Revision
-
-	writesRowByRow bool // see WriteRowByRow
-	outdated       bool // a row read without a lock has since changed (plan.Lock, plan.LockRows)
-	// restartLocksOtherRows is true if a restart would probably lock different rows, because a LIMIT would select
-	// the first rows that remain.
-	restartLocksOtherRows bool
-	locksInOrder          bool // see maxOrderedAttempts
-	provisionalReads      []provisionalRead
 }
 
 // Init starts a zero scanner and its statement. sources is the scanner itself, or an upper layer that delegates to it.
@@ -67,7 +59,7 @@ func (sc *Scanner) Step(ctx context.Context, purpose stmt.Purpose) *Scanner {
 func (sc *Scanner) ReadOriginals() { sc.readsOriginals = true }
 
 // Outdated reports whether a row that was read without a lock has since changed, so that the statement must restart.
-func (sc *Scanner) Outdated() bool { return sc.outdated }
+func (sc *Scanner) Outdated() bool { return sc.locking.outdated }
 
 // NoteAccess counts an access to objects in the statistics and the node's traffic, and makes their placement group the
 // current one.
@@ -143,7 +135,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 	if err != nil {
 		return nil, err
 	}
-	later := s.LockedBy != nil && sc.locksLater(s.LockedBy)
+	later := s.LockedBy != nil && locksLater(&sc.Statement, s.LockedBy)
 	locks, provisional := s.Lock != nil && !later, later && s.Provisional && !sc.Tx.BelowSerializable()
 	objects, err := sc.Resolve(s.Access, locks)
 	if err != nil {
@@ -212,7 +204,7 @@ func (sc *Scanner) openFirstRows(s *plan.Scan, first int64, batch *partitionBatc
 	scan.examined = examined
 	scan.useSnapshot(from)
 	if provisional {
-		scan.provisional, scan.provisionalReads = true, &sc.provisionalReads
+		scan.provisional, scan.provisionalReads = true, &sc.locking.provisionalReads
 	}
 	if s.Joined == nil {
 		scan.short = &s.RecentlyShort
