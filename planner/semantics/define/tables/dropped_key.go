@@ -13,7 +13,7 @@ import (
 
 // Migrations often drop a foreign key and add it again later, so a table keeps following a key that DROP CONSTRAINT has dropped. Such a
 // key must never make a statement fail. A statement that would conflict with it removes it, and the table then awaits its key. See
-// "Dropped keys" in ../../execute/DESIGN.md.
+// "Dropped keys" in planner/execute/DESIGN.md.
 
 // dropForeignKey handles DROP CONSTRAINT for the foreign key at index i.
 func (a *Alterer) dropForeignKey(i int) {

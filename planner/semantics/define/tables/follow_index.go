@@ -50,7 +50,7 @@ func routesSearches(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Tab
 }
 
 // chooseHashedKeys returns catalog.Index.HashedKeys. It looks for a key whose values probably hash to the partition of their row. The
-// choice affects only speed, because equal entries have the same slot in any case. See "Generated keys" in ../../execute/DESIGN.md.
+// choice affects only speed, because equal entries have the same slot in any case. See "Generated keys" in planner/execute/DESIGN.md.
 func (d *Builder) chooseHashedKeys(x *catalog.Index) []int {
 	t := d.Table
 	if !x.Unique || x.InGroup || t.Placement.Group.Columns == 0 || !d.Binder.Config.Catalog.Cluster.Has(format.HashedKeys) {
