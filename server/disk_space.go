@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/partitions/rpc"
@@ -39,9 +38,7 @@ func (n *Node) watchDiskSpace(ctx context.Context) error {
 
 // handleFullDisks starts to tell the other nodes when this node's disk is full, and to free space then.
 func (n *Node) handleFullDisks(context.Context) error {
-	n.life.run("disk space announcer", func(ctx context.Context) {
-		n.stores.allDisks.Announce(ctx, func() bool { return n.view.Cluster().Has(format.DiskNotices) })
-	})
+	n.life.run("disk space announcer", n.stores.allDisks.Announce)
 	n.life.run("disk space reclaimer", func(ctx context.Context) {
 		n.stores.disk.Reclaim(ctx, raftLogs{n.replicas.host}, n.stores.state, n.stores.log)
 	})

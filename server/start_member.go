@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/internal/transport"
@@ -98,7 +99,7 @@ func (n *Node) openClusterPort(context.Context) error {
 	}
 	members := formation.InitialMembers(&n.cfg.Config, n.dir.Identity())
 	t, err := transport.Listen(listener, transport.Config{
-		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: members.Addresses(), Certificates: n.ports.Certificates, Memory: n.resources.Budget, MinVersion: n.dir.Identity().Format,
+		Node: n.cfg.Node, Cluster: n.cfg.Cluster.Name, Peers: members.Addresses(), Certificates: n.ports.Certificates, Memory: n.resources.Budget, MinVersion: max(n.dir.Identity().Format, format.ServedVersion),
 		Logger: n.log.With("part", "cluster"), CrossEpochMethods: []uint16{rpc.MethodIntroduce, rpc.MethodAlive},
 		GuestMethods: []uint16{rpc.MethodIntroduce, rpc.MethodJoin, rpc.MethodReplace}, Dial: n.cfg.Env.Dial,
 	})

@@ -51,8 +51,9 @@ import (
 	"github.com/ssmr/ssmr/server/placement/sampling"
 )
 
-// openUpgrades checks that this binary supports the cluster's version, and keeps the data directory at that version.
-func (n *Node) openUpgrades(context.Context) error {
+// openUpgrades checks that this binary supports the cluster's version, and keeps the data directory at that version. The later
+// steps assume format.ServedVersion, so it waits for that.
+func (n *Node) openUpgrades(ctx context.Context) error {
 	n.sql.upgrades = upgrade.New(upgrade.Config{
 		Node: n.cfg.Node, DataDirID: n.dir.Identity().DataDirID, Supported: format.Supported(),
 		RequireVersion: func(version int) error {
@@ -70,7 +71,7 @@ func (n *Node) openUpgrades(context.Context) error {
 			n.life.fail(err)
 		}
 	})
-	return nil
+	return n.sql.upgrades.RaiseTo(ctx, format.ServedVersion)
 }
 
 // pluginStartupWait limits how long startup waits for placement plugins. After that, clients are served, and the

@@ -32,7 +32,7 @@ type Definition struct {
 	Template *bool `json:"template,omitempty"`
 	// NoConnections is set for a database with ALLOW_CONNECTIONS false.
 	NoConnections bool `json:"no_connections,omitempty"`
-	// Statistics is set for a statistics object. It needs format.StatisticsObjects.
+	// Statistics is set for a statistics object.
 	Statistics *StatisticsObject `json:"statistics,omitempty"`
 	// AllAccents is set for the extension unaccent if it was created with format.AllAccents. An older one keeps its rules, because
 	// indexes may have stored their results.

@@ -27,7 +27,7 @@ type Entry struct {
 	Columns map[int]privilege.ACL `json:"columns,omitempty"`
 	// Comments holds the comments on the object and on its parts.
 	Comments []Comment `json:"comments,omitempty"`
-	// Limits holds the limits of placement groups. It needs format.GroupLimits.
+	// Limits holds the limits of placement groups.
 	Limits LimitSet `json:"limits,omitzero"`
 }
 

@@ -12,7 +12,7 @@ import (
 // log, and do not store them. A message is thus committed, ordered and retained like any other change. So is each
 // piece of a transaction's change list.
 
-// MessageTableID is below FirstOID, so no other table has it. It needs format.LogicalMessages.
+// MessageTableID is below FirstOID, so no other table has it.
 const MessageTableID = object.TableID(FirstOID - 1)
 
 // MessageTable returns the descriptor of the table of logical decoding messages. The table is not listed in the catalog.

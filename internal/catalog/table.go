@@ -71,13 +71,12 @@ type Table struct {
 	// Database tells partitions, which know no schemas, whose resources the table uses. It is a result of DatabaseOrInitial, or 0 if
 	// the descriptor predates format.DatabaseIsolation. The oracle sets it. A staged table names the database that will receive it.
 	Database object.OID `json:"database,omitempty"`
-	// Division is set for a table with PARTITION BY, and Subtable for one with PARTITION OF or INHERITS. Both need
-	// format.Subtables.
+	// Division is set for a table with PARTITION BY, and Subtable for one with PARTITION OF or INHERITS.
 	Division *Division `json:"division,omitempty"`
 	Subtable *Subtable `json:"subtable,omitempty"`
-	// KeyOptions is like Index.Options for a declared primary key that is the storage key. It needs format.IndexParameters.
+	// KeyOptions is like Index.Options for a declared primary key that is the storage key.
 	KeyOptions []string `json:"key_options,omitempty"`
-	// Unlogged keeps the table out of publications. Its rows are stored like any others. It needs format.UnloggedTables.
+	// Unlogged keeps the table out of publications. Its rows are stored like any others.
 	Unlogged bool `json:"unlogged,omitempty"`
 }
 
@@ -185,7 +184,7 @@ type CheckConstraint struct {
 	NotValid bool `json:"notValid,omitempty"`
 	// NoInherit means that subtables do not get the constraint.
 	NoInherit bool `json:"noInherit,omitempty"`
-	// Untested marks a domain's NOT VALID constraint that stored values may violate. Before format.DomainsCheckedOnce, they
+	// Untested marks a domain's NOT VALID constraint that stored values may violate. Before format version 13, they
 	// had to satisfy even such a constraint.
 	Untested bool `json:"untested,omitempty"`
 	// Redeclared means the same as Column.Redeclared.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/hlc"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
@@ -214,7 +213,7 @@ func (r *Reader) poll(ctx context.Context) error {
 	}
 	pageBytes := inject.Shrink(inject.ReadChunks, min(max(bufferBytes/max(len(r.cursors), 1), minPageBytes), maxPageBytes), 256)
 	request := command.ChangeRequest{MaxBytes: pageBytes, Advance: r.target}
-	if c := r.lease.Consumer(); c.Kind != Archive && r.log.oracle.Catalog().Cluster.Has(format.DatabaseIsolation) {
+	if c := r.lease.Consumer(); c.Kind != Archive {
 		request.Database = catalog.DatabaseOrInitial(c.Database)
 	}
 	inRound(ctx, len(empty)+1, func(ctx context.Context, i int) {

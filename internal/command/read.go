@@ -41,10 +41,10 @@ type Read struct {
 	CheckIndexes bool
 	// Trim lets the partition omit columns that the caller needs only in the first rows.
 	Trim ReadTrim
-	// Unneeded describes rows that the partition may omit. It needs format.UnneededRows.
+	// Unneeded describes rows that the partition may omit.
 	Unneeded UnneededRows
 	// Descriptor, if not empty, is a result of EncodeTable. A pinned state that has another version of the table decodes the
-	// rows with it. The sender must know that no schema change has committed in between. It needs format.ReadsOfHeldTables.
+	// rows with it. The sender must know that no schema change has committed in between.
 	Descriptor []byte
 	// ReceivedBytes is the memory that the request occupies on the serving node if it came from another node. The
 	// serving node must count this memory, because the client's memory account covers only the sender's copy. The

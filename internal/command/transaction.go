@@ -76,7 +76,7 @@ type BulkPart struct {
 	Sparse bool
 	// ReservesRange asks the partition to write one span of a sparse bulk load in place. Part.Ranges holds only that span, and
 	// the leader checks that it is empty. Vote.InPlace reports success. Otherwise the command has no effect, and the bulk load
-	// may continue. It needs format.ReservedRanges.
+	// may continue.
 	ReservesRange bool
 }
 
@@ -147,7 +147,7 @@ const (
 type Effect struct {
 	Target
 	Kind EffectKind
-	// Order becomes Change.Order. It needs format.OrderedChanges.
+	// Order becomes Change.Order.
 	Order    uint32
 	Revision object.Revision
 	// Used may only be set on an effect of kind EffectNone. It lists the columns that the transaction used. If these
@@ -469,7 +469,7 @@ type Transaction struct {
 	// BulkLoad holds additional writes, or is nil. Every partition that may receive some of them must be
 	// listed in Parts.
 	BulkLoad *BulkLoad
-	// Revision, if not 0, is the revision of all written objects. See ChosenRevision. It needs format.ChosenRevisions.
+	// Revision, if not 0, is the revision of all written objects. See ChosenRevision.
 	Revision object.Revision
 	// ReportsRowLocks makes the coordinator return a RowLocked vote, instead of waiting for the locks. It is not sent.
 	ReportsRowLocks bool

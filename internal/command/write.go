@@ -61,9 +61,9 @@ type Write struct {
 	Layout object.PartitionID
 	// Lookup has the same meaning as Read.Lookup.
 	Lookup *IndexLookup
-	// CountsFiltered asks for Result.Filtered. It needs format.RowsRead.
+	// CountsFiltered asks for Result.Filtered.
 	CountsFiltered bool
-	// NoGrowth makes the Write fail with GroupFull if it would create or enlarge a row. It needs format.GroupLimits.
+	// NoGrowth makes the Write fail with GroupFull if it would create or enlarge a row.
 	NoGrowth bool
 }
 

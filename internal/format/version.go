@@ -12,6 +12,10 @@ const Version = 14
 // upgraded to it can still hold records and log entries of earlier versions, so their decoders must stay.
 const MinVersion = 12
 
+// ServedVersion is the lowest version that a node serves clients with, and that its peers must support. A cluster with an earlier
+// version is raised to it when its nodes start. The features of this version therefore need no gate, except in replicas.
+const ServedVersion = 13
+
 // BaselineRelease is the release that upgrades earlier versions to MinVersion.
 const BaselineRelease = "0.1.0"
 

@@ -20,7 +20,7 @@ func TestFormats(t *testing.T) {
 	g := formattest.Open(t, "partition-messages")
 	g.Constants("partition methods", formattest.Names{
 		"execute": MethodExecute, "read": MethodRead, "next": MethodNext, "close": MethodClose, "status": MethodStatus,
-		"ping": MethodPing, "evaluate": MethodEvaluate, "validate": MethodValidate, "pin": MethodPin,
+		"ping": uint16(0x0106), "evaluate": MethodEvaluate, "validate": MethodValidate, "pin": MethodPin,
 		"release": MethodRelease, "unpin": MethodUnpin, "arrived": MethodArrived, "knows": MethodCoordinatorStatus,
 		"transactions": MethodTransactions, "joint": MethodSingleEntry, "lock": MethodLock, "unlock": MethodUnlock,
 		"group sizes": MethodPlacementGroupSizes, "hand over locks": MethodHandOverLocks, "renew cursors": MethodRenewCursors,

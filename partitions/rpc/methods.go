@@ -14,7 +14,7 @@ const (
 	MethodNext    uint16 = 0x0103
 	MethodClose   uint16 = 0x0104
 	MethodStatus  uint16 = 0x0105
-	MethodPing    uint16 = 0x0106 // only release 0.1.0 sends it
+	// 0x0106 is retired.
 
 	MethodEvaluate            uint16 = 0x0107
 	MethodValidate            uint16 = 0x0108
@@ -97,7 +97,6 @@ func RegisterService(network Network, local Service, checkAssign func([]byte) er
 	network.Handle(MethodPlacementGroupSizes, s.handlePlacementGroupSizes)
 	network.Handle(MethodListPlacementGroups, s.handleListPlacementGroups)
 	network.Handle(MethodReadChanges, s.handleReadChanges)
-	network.Handle(MethodPing, func(context.Context, object.NodeID, []byte) ([]byte, error) { return nil, nil })
 }
 
 // clientHandlers decodes the requests of other nodes for this node's Client.

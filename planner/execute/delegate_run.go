@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -194,9 +193,7 @@ func (in *incoming) collect(ctx context.Context, st *stmt.Statement) error {
 	in.reply.Result.Affected = st.Affected
 	in.reply.Partitions = uint32(partitions)
 	in.reply.Rounds = uint32(rounds)
-	if in.x.deps.Catalog.Catalog().Cluster.Has(format.RowsRead) {
-		in.reply.RowsRead = st.Stats.RowsRead()
-	}
+	in.reply.RowsRead = st.Stats.RowsRead()
 	in.reply.Locality = st.Locality().ID()
 	in.usesOthers = st.Stats.UsedOtherThan(in.request.Partition)
 	return nil

@@ -59,7 +59,7 @@ func TestFixtures(t *testing.T) {
 			checkUnappliedEntries(t, f)
 			node := start(t, extract(t, f.dataDir()))
 			conn := connect(t, node)
-			if got, want := run(t, conn, "SELECT version FROM ssmr.cluster"), fmt.Sprintln(f.version); got != want {
+			if got, want := run(t, conn, "SELECT version FROM ssmr.cluster"), fmt.Sprintln(max(f.version, format.ServedVersion)); got != want {
 				t.Fatalf("the cluster has version %q, want %q", got, want)
 			}
 			check(t, node, "testdata/contents", f.created, false)
@@ -165,30 +165,28 @@ func run(t *testing.T, conn *pgx.Conn, script string) string {
 // statements splits a script after each line that ends with a semicolon.
 func statements(script string) []string { return strings.SplitAfter(strings.TrimSpace(script), ";\n") }
 
-// A collated index from before the finalization has unpacked sort keys. It keeps them until REINDEX.
+// A collated index of release 0.1.0 has unpacked sort keys. It keeps them until REINDEX.
 func TestCollatedIndexOfBaseline(t *testing.T) {
 	conn := connect(t, start(t, extract(t, fixture{format.MinVersion, format.MinVersion}.dataDir())))
-	mustExec(t, conn, `CREATE TABLE word (w text COLLATE "en-x-icu")`)
-	mustExec(t, conn, "INSERT INTO word SELECT unnest('{a,A,b,B,c}'::text[])")
-	mustExec(t, conn, "CREATE INDEX ON word (w)")
-	const revision, lookup = "SELECT _revision FROM word WHERE w = 'a';", "SELECT w FROM word WHERE w >= 'b' AND w <= 'B' ORDER BY w LIMIT 5;"
+	const revision = "SELECT _revision FROM parcel WHERE name = 'p9';"
+	const lookup = "SELECT name FROM parcel WHERE name >= 'p9' AND name <= 'p10' ORDER BY name LIMIT 5;"
 	for _, step := range []struct {
 		sql      string
 		rewrites bool
 	}{
-		{"REINDEX TABLE word", false},
+		{"INSERT INTO parcel (name) VALUES ('p8'), ('p11')", false},
 		{"ALTER CLUSTER FINALIZE UPGRADE", false},
-		{"DELETE FROM word WHERE w = 'B'; INSERT INTO word VALUES ('B')", false},
-		{"REINDEX TABLE word", true},
-		{"REINDEX TABLE word", false},
+		{"DELETE FROM parcel WHERE name = 'p10'; INSERT INTO parcel (name) VALUES ('p10')", false},
+		{"REINDEX TABLE parcel", true},
+		{"REINDEX TABLE parcel", false},
 	} {
 		before := run(t, conn, revision)
 		mustExec(t, conn, step.sql)
 		if rewrote := run(t, conn, revision) != before; rewrote != step.rewrites {
 			t.Errorf("%s has rewritten the rows: %v, want %v", step.sql, rewrote, step.rewrites)
 		}
-		if got, plan := run(t, conn, lookup), run(t, conn, "EXPLAIN "+lookup); got != "b\nB\n" || !strings.Contains(plan, "word_w_idx") {
-			t.Errorf("after %s: got %q, want b and B from the index; the plan is\n%s", step.sql, got, plan)
+		if got, plan := run(t, conn, lookup), run(t, conn, "EXPLAIN "+lookup); got != "p9\np10\n" || !strings.Contains(plan, "Index") {
+			t.Errorf("after %s: got %q, want p9 and p10 from an index; the plan is\n%s", step.sql, got, plan)
 		}
 	}
 }
@@ -203,7 +201,7 @@ func TestGroupSizesOfBaseline(t *testing.T) {
 		}
 	}
 	mustExec(t, conn, "INSERT INTO message SELECT 'a', generate_series(10, 3009)")
-	want("a write", "a|3004|NULL\n")
+	want("a write", "a|3004|3000\nb|2|0\n")
 	mustExec(t, conn, "ALTER CLUSTER FINALIZE UPGRADE")
 	want("the finalization", "a|3004|3000\nb|2|0\n")
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 )
 
@@ -217,10 +216,9 @@ func moveGroup(s *injector) {
 	t, n := pick(s.rnd, tables...), s.randomNode()
 	s.announce("move a placement group of %s to %s", t.name, n.Name)
 	s.inBackground(func(c *client) {
-		var version int
 		var key int64
-		choose := fmt.Sprintf("SELECT version, coalesce((SELECT %s FROM %s ORDER BY random() LIMIT 1), 0) FROM ssmr.cluster", t.moveColumn(), t.name)
-		if !c.execUntilDone(choose, &version, &key) || version < format.GroupPins.Version() {
+		choose := fmt.Sprintf("SELECT coalesce((SELECT %s FROM %s ORDER BY random() LIMIT 1), 0)", t.moveColumn(), t.name)
+		if !c.execUntilDone(choose, &key) {
 			return
 		}
 		move := "MOVE " + t.moveTarget() + when(t.schema == "", fmt.Sprintf(" WHERE %s = %d", t.moveColumn(), key))

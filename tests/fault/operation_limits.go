@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/ssmr/ssmr/internal/format"
 )
 
 // limitGroups makes the traffic meet delays and size limits while the next steps run. The workloads then check that a rejected
@@ -16,10 +14,6 @@ func limitGroups(s *injector) {
 	limits := fmt.Sprintf("size_limit = '1kB', rate_limit = %d", pick(s.rnd, 10, 100))
 	s.announce("limit the placement groups of %d tables to %s", len(tables), limits)
 	s.inBackground(func(c *client) {
-		var version int
-		if !c.execUntilDone("SELECT version FROM ssmr.cluster", &version) || version < format.GroupLimits.Version() {
-			return
-		}
 		for _, t := range tables {
 			c.exec("LIMIT " + t.moveTarget() + " SET (" + limits + ")")
 			if t.schema == "" {

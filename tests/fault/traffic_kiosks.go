@@ -7,8 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/jackc/pgx/v5"
-
-	"github.com/ssmr/ssmr/internal/format"
 )
 
 const (
@@ -101,10 +99,7 @@ func restoreGroup(s *injector) {
 	s.announce("restore a placement group")
 	s.inBackground(func(c *client) {
 		defer s.backups.restoresGroup.Store(false)
-		var version, remaining int
-		if !c.execUntilDone("SELECT version FROM ssmr.cluster", &version) || version < format.GroupBackups.Version() {
-			return
-		}
+		var remaining int
 		var id string
 		group := fmt.Sprint("GROUP kiosk WHERE id = ", restoredKiosk)
 		if c.exec(fmt.Sprintf("BACKUP %s TO '%s'", pick(c.rnd, group, "DATABASE postgres"), s.backups.url), &id, nil, nil, nil).err != nil {

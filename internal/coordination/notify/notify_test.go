@@ -9,7 +9,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -323,7 +322,6 @@ func TestOverflowSparesOtherDatabases(t *testing.T) {
 	n, all := start(t, "n1", "n2")
 	sender := all["n1"]
 	sender.queueLimit = 1 << 20
-	sender.cfg.Has = func(format.Feature) bool { return true }
 	spared, flooded := all["n2"].Open(1, quiet, nil, func() {}), all["n2"].Open(2, loud, nil, func() {})
 	for _, l := range []*Listener{spared, flooded} {
 		defer l.Close()

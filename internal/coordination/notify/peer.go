@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/lib/broadcast"
 	"github.com/ssmr/ssmr/internal/object"
@@ -142,7 +141,7 @@ func (p *peer) nextDelivery(c *Broker) delivery {
 		d.List = append(d.List, n.Notification)
 		bytes += size(&n.Notification)
 	}
-	if len(p.dropped) > 0 && !p.late && c.cfg.Has != nil && c.cfg.Has(format.DatabaseIsolation) {
+	if len(p.dropped) > 0 && !p.late {
 		d.Overflowed = slices.Sorted(maps.Keys(p.dropped))
 	}
 	return d

@@ -146,7 +146,7 @@ func keptLines(old, lines []string) (kept int) {
 }
 
 // AddedIn returns a function that finds the format version that added a line to the entry with the given name. Its
-// result is 0 if the baseline has the line.
+// result is 0 if format.ServedVersion has the line.
 func AddedIn(t testing.TB, name string) func(line string) int {
 	added := make(map[string]int)
 	for version := format.Version - 1; version >= format.MinVersion; version-- {
@@ -163,7 +163,7 @@ func AddedIn(t testing.TB, name string) func(line string) int {
 		}
 	}
 	return func(line string) int {
-		if version := cmp.Or(added[line], format.Version); version > format.MinVersion {
+		if version := cmp.Or(added[line], format.Version); version > format.ServedVersion {
 			return version
 		}
 		return 0

@@ -6,14 +6,10 @@ import (
 
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/geofn"
 	"github.com/ssmr/ssmr/internal/sql/expr/rowfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/searchfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/sql/expr/systemfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
-	"github.com/ssmr/ssmr/internal/sql/extension"
-	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
 )
 
 // addition lists the OIDs of the built-ins of one feature. Operators are listed by their functions.
@@ -23,46 +19,18 @@ type addition struct {
 	types     []uint32
 }
 
-// additions returns the built-ins that the baseline lacks. Statements can use them only in a cluster that has their
+// additions returns the built-ins that format.ServedVersion lacks. Statements can use them only in a cluster that has their
 // version, because a node with an older binary could not decode them. TestFormatOfFunctions reports missing elements.
 func additions() []addition {
 	list := []addition{
-		rangeAddition(),
-		{feature: format.InquiryFunctions, functions: oidsOf(systemfn.InquiryFunctions())},
-		{feature: format.Subtables, functions: oidsOf(slices.Concat(systemfn.SubtableFunctions(), textfn.PartitionHashFunctions()))},
-		{feature: format.TransactionIDs, functions: append(oidsOf(systemfn.TransactionIDFunctions()), 5099, 5100), // max and min
-			types: []uint32{datum.XID8.OID, datum.XID8Array.OID}},
-		{feature: format.LogicalMessages, functions: oidsOf(systemfn.MessageFunctions())},
 		{feature: format.CaseRules, functions: oidsOf(textfn.LanguageFunctions())},
 		{feature: format.AllAccents, functions: oidsOf(searchfn.AllAccentsFunctions())},
 		{feature: format.ExtendedComposites, functions: oidsOf(rowfn.CompositeFunctions())},
-		{feature: format.PointType, functions: oidsOf(geofn.Functions()), types: []uint32{datum.Point.OID, datum.PointArray.OID}},
-	}
-	for _, x := range bundled.All() {
-		if x.Feature.Version() != 0 {
-			list = append(list, additionOf(x))
-		}
 	}
 	for _, f := range pretendFunctions() {
 		list = append(list, addition{feature: format.AllOf(format.Supported().Max), functions: []uint32{f.ID}})
 	}
 	return list
-}
-
-func additionOf(x *extension.Extension) addition {
-	a := addition{feature: x.Feature}
-	for _, f := range x.Functions {
-		a.functions = append(a.functions, f.ID)
-	}
-	for _, f := range x.Aggregates {
-		a.functions = append(a.functions, f.ID)
-	}
-	for _, t := range datum.BuiltinTypes() {
-		if t.Extension() == x.Name {
-			a.types = append(a.types, t.OID)
-		}
-	}
-	return a
 }
 
 func oidsOf(functions []sqlfn.Def) (list []uint32) {
@@ -104,11 +72,11 @@ var addedBuiltins = sync.OnceValue(func() additionIndex {
 // NewestBuiltins returns the newest format version that added a built-in.
 func NewestBuiltins() format.Feature { return format.AllOf(addedBuiltins().newest) }
 
-// FunctionFeature returns the feature that added a function, aggregate or window function. It is zero if the baseline
-// has the function.
+// FunctionFeature returns the feature that added a function, aggregate or window function. It is zero if every served
+// cluster has the function.
 func FunctionFeature(oid uint32) format.Feature { return addedBuiltins().functions[oid] }
 
-// TypeFeature returns the feature that added a type. It is zero if the baseline has the type or it is user-defined.
+// TypeFeature returns the feature that added a type. It is zero if every served cluster has the type or it is user-defined.
 func TypeFeature(t datum.Type) format.Feature { return addedBuiltins().types[t.OID] }
 
 // OverloadsOf returns the functions that the root of an expression calls.

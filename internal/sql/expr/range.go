@@ -1,10 +1,7 @@
 package expr
 
 import (
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
-	"github.com/ssmr/ssmr/internal/sql/expr/rangefn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
@@ -33,15 +30,4 @@ func (g *polymorphicTypes) bindRanges(args, declared []datum.Type) error {
 		return errIndeterminate
 	}
 	return nil
-}
-
-func rangeAddition() addition {
-	a := addition{feature: format.RangeTypes, functions: append(oidsOf(rangefn.Functions()), aggfn.RangeAggregates...)}
-	for _, r := range datum.RangeTypes {
-		for _, t := range []datum.Type{r.Range, r.Multirange} {
-			array, _ := t.Array()
-			a.types = append(a.types, t.OID, array.OID)
-		}
-	}
-	return a
 }

@@ -10,7 +10,6 @@ package extension
 import (
 	"iter"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
@@ -21,8 +20,6 @@ type Extension struct {
 	Name, Version, About string
 	// Untrusted is set if only a superuser may install the extension.
 	Untrusted bool
-	// Feature gates the extension with all its types and functions. It is zero if the baseline format has them.
-	Feature format.Feature
 
 	Functions    []Function
 	SetFunctions []SetFunction
@@ -32,6 +29,8 @@ type Extension struct {
 	BuiltinFunctions []string
 	// HasOperators lets the extension's schema qualify the name of an operator.
 	HasOperators bool
+	// OwnsClasses means that an index can name the operator classes of the extension only if it is installed.
+	OwnsClasses bool
 
 	OperatorClasses []OperatorClass
 	AccessMethods   []AccessMethod

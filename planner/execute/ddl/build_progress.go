@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/sleeplock"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/sysviews/pgcatalog"
@@ -29,7 +28,7 @@ func (dx *executor) startProgress(ctx context.Context, t *catalog.Table, id obje
 	}
 	p.now = pgcatalog.BuildProgress{Table: uint32(t.OID), Index: uint32(id), Command: dx.Plan.Tag}
 	for other := range own {
-		if other != id && dx.Catalog().Cluster.Has(format.Jobs) {
+		if other != id {
 			p.now.Others = append(p.now.Others, other)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/retry"
 	"github.com/ssmr/ssmr/internal/sql/lockmode"
@@ -26,7 +25,7 @@ type indexSet = map[object.OID]bool
 
 // isConcurrent reports whether the statement changes its indexes in steps.
 func (dx *executor) isConcurrent() bool {
-	return dx.Plan.ChangesIndexesConcurrently() && dx.Tx == nil && dx.Catalog().Cluster.Has(format.ConcurrentIndexes)
+	return dx.Plan.ChangesIndexesConcurrently() && dx.Tx == nil
 }
 
 // alterConcurrently creates or drops the indexes of a. old is the descriptor that a was planned with.

@@ -125,7 +125,7 @@ type Reply struct {
 	Generated          []Generated // in the order of their last use
 	Accesses           workload.Sample
 	Txn                *TxnState // nil unless the transaction continues
-	RowsRead           int64     // 0 without format.RowsRead
+	RowsRead           int64
 }
 
 // Generated is the latest value that a statement has used of a sequence.
@@ -141,7 +141,7 @@ type TxnState struct {
 	Locks  []Lock // in the order of acquisition
 	Grants []Grant
 	// The flags are those of locking.Rows.
-	ClientRelies, ForeignKeyRelies, LocksLost bool
+	ClientRelies, ForeignKeyRelies, LocksLost bool               // ForeignKeyRelies is unused, but has a place in the encoding
 	CheckedIn                                 object.PartitionID // see locking.Rows.CheckedIn
 	Checks                                    []Check
 	Modes                                     []ConstraintMode

@@ -6,7 +6,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -91,7 +90,7 @@ func (l *bulkLoader) fillsEmptyRange(ctx context.Context) bool {
 		return known || sizes != nil && wr.Tx.OwnedTable(t.ID) != nil
 	}
 	rows := l.in.newRows
-	if l.in.ascending < len(rows) || !wr.svc.deps.Catalog.Catalog().Cluster.Has(format.ReservedRanges) {
+	if l.in.ascending < len(rows) {
 		return false
 	}
 	occupied, err := wr.svc.deps.Txns.MayHaveObjects(ctx, t, command.Span{Start: rows[0].ID, End: rows[len(rows)-1].ID + "\x00"}, wr.Stats)

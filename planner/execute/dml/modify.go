@@ -6,7 +6,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/projection"
@@ -125,7 +124,7 @@ func (p *pushedDownWrite) modifyObjects(ctx context.Context, objects plan.Resolv
 	}
 	if len(objects.Spans) > 0 {
 		w.cmd.Lookup = wr.Scanner.ResolveLookup(m.Access)
-		w.cmd.CountsFiltered = wr.Catalog().Cluster.Has(format.RowsRead)
+		w.cmd.CountsFiltered = true
 	}
 	if w.ranges.home = wr.Scanner.HomePartition(ctx, m.Table, &objects); w.ranges.home != 0 {
 		w.cmd.Home = true

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -12,15 +11,11 @@ import (
 
 // This file tells partitions which rows of a scan would be discarded; see command.UnneededRows.
 
-func (sc *Scanner) mayOmitRows() bool {
-	return sc.svc.deps.Catalog.Catalog().Cluster.Has(format.UnneededRows)
-}
-
 // limitOfEachSpan evaluates plan.Scan.KeyLimit for a read with the given lookup, which may be nil. It returns 0 if the
 // partitions must return all rows.
 func (sc *Scanner) limitOfEachSpan(s *plan.Scan, lookup *command.IndexLookup) (int64, error) {
 	usesPlannedSpans := (lookup != nil) == (s.Access.Lookup != nil)
-	if s.KeyLimit == nil || !usesPlannedSpans || !sc.mayOmitRows() {
+	if s.KeyLimit == nil || !usesPlannedSpans {
 		return 0, nil
 	}
 	rows, err := s.KeyLimit.RowsNeeded(&sc.Env)
@@ -35,7 +30,7 @@ func (sc *Scanner) skipOffset(s *plan.Scan, scan *scanRows, ordered operator.Row
 		ordered.Close()
 		return nil, err
 	}
-	if offset == 0 || len(scan.streams) != 1 || sc.hasOwnWrites(s) || !sc.mayOmitRows() {
+	if offset == 0 || len(scan.streams) != 1 || sc.hasOwnWrites(s) {
 		return ordered, nil
 	}
 	scan.streams[0].read.Unneeded.Offset = offset

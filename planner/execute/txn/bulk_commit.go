@@ -7,7 +7,6 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/planner/execute/rwset"
@@ -165,7 +164,7 @@ func (c *bulkCommit) attach(ctx context.Context, whole *command.Transaction, fai
 		return err
 	}}
 	// A row that is written in place loses its Effect.Order, so a stream would send it in addition to the change list.
-	whole.BulkLoad.ReservesRanges = snap.Cluster.Has(format.ReservedRanges) && len(c.buffer.state.InChangeList) == 0
+	whole.BulkLoad.ReservesRanges = len(c.buffer.state.InChangeList) == 0
 }
 
 // await waits until the partitions know of the commit. It probes each partition with a read, and gives up if a

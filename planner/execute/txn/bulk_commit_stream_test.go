@@ -52,7 +52,7 @@ func TestBulkLoadPausesForOtherClients(t *testing.T) {
 
 // A write that a partition has rejected is sent again. It must keep its position in the change stream.
 func TestRedirectedWriteKeepsItsEffect(t *testing.T) {
-	state := txnstate.State{OrdersWrites: true}
+	state := txnstate.State{}
 	effectOf := func(r spilled.Row) command.Effect {
 		o := rwset.ObjectOf(&r)
 		return state.Effect(&o, command.Target{ID: r.ID, Version: r.At.Version}, true)

@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/notify"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/resource/spill"
@@ -133,7 +132,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	state, catalogs, memory, locks, tables := &t.state, &t.catalogs, &t.Memory, &t.Locks, &t.tables
 	t.state = txnstate.State{
 		Serializable: opts.Isolation == Serializable, Autocommit: opts.Autocommit, Delegated: opts.DelegatedCommit != nil,
-		Set: rwset.New(opts.MaxBytes), OrdersWrites: mgr.deps.Catalog.Catalog().Cluster.Has(format.OrderedChanges),
+		Set: rwset.New(opts.MaxBytes),
 	}
 	t.catalogs.Node = mgr.deps.Catalog
 	t.Events.Memory.Account = opts.Memory
@@ -308,12 +307,12 @@ func (t *Transaction) SetConstraints(ctx context.Context, keys []object.OID, def
 }
 
 // ChooseRevision fixes the revision of all rows that the transaction writes, including those that it has written already. It
-// returns 0 if t is nil, or if the cluster lacks format.ChosenRevisions. The partitions then assign revisions at commit.
+// returns 0 if t is nil. The partitions then assign revisions.
 func (t *Transaction) ChooseRevision() object.Revision {
 	if t == nil {
 		return 0
 	}
-	if t.revision == 0 && t.mgr.deps.Catalog.Catalog().Cluster.Has(format.ChosenRevisions) {
+	if t.revision == 0 {
 		t.revision = command.ChosenRevision(t.ID())
 	}
 	return t.revision

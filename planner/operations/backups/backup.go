@@ -11,7 +11,6 @@ import (
 	"github.com/ssmr/ssmr/internal/backup"
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/resource/memory"
@@ -138,9 +137,6 @@ func (b *backupRun) source(ctx context.Context) (backup.Source, error) {
 	if err != nil || b.group == nil {
 		return source, err
 	}
-	if err := b.catalog.Cluster.Require(format.GroupBackups, "a backup of a placement group"); err != nil {
-		return source, err
-	}
 	g, err := img.group(b.group, b.session.Settings.Format)
 	if err == nil {
 		source.Group = g.label
@@ -221,7 +217,7 @@ func (b *backupRun) tryPin(ctx context.Context) (*image, *scans.Export, error) {
 // likes, so a backup does not wait for it: the published descriptor and the stored rows are still the committed ones. The copy
 // of a template does wait, because it concerns only one database.
 func (b *backupRun) mustAwait(t *catalog.Table) bool {
-	return t.Fenced && (t.Holder.IsZero() || b.isTemplate || !b.catalog.Cluster.Has(format.ReadsOfHeldTables))
+	return t.Fenced && (t.Holder.IsZero() || b.isTemplate)
 }
 
 // readSequences records the positions of the sequences. They are read after the snapshot, so no restored sequence

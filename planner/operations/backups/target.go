@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
@@ -43,9 +42,6 @@ func (t *target) existing(snap *catalog.Snapshot, db *catalog.Definition) object
 
 // finalDatabases maps each schema of the renumbered image to the catalog.Table.Database of its tables.
 func (t *target) finalDatabases(snap *catalog.Snapshot) map[object.OID]object.OID {
-	if !snap.Cluster.Has(format.DatabaseIsolation) {
-		return nil
-	}
 	databases, schemas := make(map[object.OID]object.OID), make(map[object.OID]object.OID)
 	for _, db := range t.img.Databases {
 		databases[db.OID] = cmp.Or(t.existing(snap, db), db.OID)

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/operations/advisor"
@@ -150,10 +149,7 @@ func (sp *spreader) spreadTables(ctx context.Context, s Session, owner tableOwne
 		return nil
 	}
 	log.Info("spreading tables", "statements", advice.Statements())
-	task := rewrite.Task{SpreadReason: advice.Summary}
-	if sp.Catalog.Catalog().Cluster.Has(format.ReviewedSpreading) {
-		task.SpreadBaseline = advice.Baseline
-	}
+	task := rewrite.Task{SpreadReason: advice.Summary, SpreadBaseline: advice.Baseline}
 	return sp.runSpreading(ctx, s, owner, advice, task)
 }
 

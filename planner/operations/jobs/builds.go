@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -49,12 +48,7 @@ func (b build) job(snap *catalog.Snapshot) Job {
 		if p == nil || object.OID(p.Table) != b.table.OID {
 			return false
 		}
-		isReported := func(id object.OID) bool {
-			if !snap.Cluster.Has(format.Jobs) { // a statement reports only the lowest of its OIDs
-				return id >= object.OID(p.Index)
-			}
-			return id == object.OID(p.Index) || slices.Contains(p.Others, id)
-		}
+		isReported := func(id object.OID) bool { return id == object.OID(p.Index) || slices.Contains(p.Others, id) }
 		return slices.ContainsFunc(b.oids, isReported)
 	}
 	return j

@@ -85,8 +85,7 @@ type Task struct {
 	Role       object.RoleID `json:"role"`
 	SearchPath string        `json:"search_path"`
 	// SpreadReason is set if the server has started the job. See catalog.AutoSpread.
-	SpreadReason string `json:"spread_reason,omitempty"`
-	// SpreadBaseline and UndoesSpread need format.ReviewedSpreading.
+	SpreadReason   string  `json:"spread_reason,omitempty"`
 	SpreadBaseline float64 `json:"spread_baseline,omitempty"`
 	UndoesSpread   bool    `json:"undoes_spread,omitempty"`
 	// Tables lists the tables that are rewritten. Run sets it. A job is resumed only if it would rewrite the same ones.

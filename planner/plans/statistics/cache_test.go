@@ -144,16 +144,3 @@ func TestEvictedStatisticsAreReadAgain(t *testing.T) {
 		t.Error("only the plans of the second table should be outdated")
 	}
 }
-
-func TestFilesKeepTheirFormatDuringUpgrade(t *testing.T) {
-	f := newFixture(t)
-	f.snap.Cluster.Version = format.MinVersion
-	table := nextVersion(f.create(1), func(t *catalog.Table) { t.Rewrites = 1 })
-	f.snap.PutTable(table)
-	f.analyze(table)
-	f.snap.PutTable(nextVersion(table, func(t *catalog.Table) { t.Columns[1].Dropped = true }))
-	f.Purge()
-	if s := f.files.read(1); s == nil || s.Taken != 0 || s.Rewrites != 0 || s.pack().PackedRows != nil {
-		t.Errorf("the file has %+v", s)
-	}
-}

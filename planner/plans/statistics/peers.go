@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -106,11 +105,8 @@ func (c *Cache) listChanges() (list []Report) {
 	return list
 }
 
-// isShared reports whether the nodes exchange statistics. Until an upgrade is finalized, each keeps its own.
-func (c *Cache) isShared() bool { return c.cfg.Catalog().Cluster.Has(format.SharedStatistics) }
-
 func (c *Cache) callPeers(ctx context.Context, req Request) []Report {
-	if c.cfg.Peers == nil || !c.isShared() {
+	if c.cfg.Peers == nil {
 		return nil
 	}
 	return c.cfg.Peers.CallAll(ctx, req)

@@ -91,7 +91,7 @@ func (c *Cache) startSample(t *catalog.Table) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		e.sampling = false
-		e.wanted = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) && c.isShared()
+		e.wanted = err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded)
 	})
 }
 
@@ -112,9 +112,7 @@ func (c *Cache) refresh(ctx context.Context, t *catalog.Table, automatic bool) e
 		return err
 	}
 	s.setDescriptor(t)
-	if c.isShared() {
-		s.Taken, s.Rewrites = taken, t.Rewrites
-	}
+	s.Taken, s.Rewrites = taken, t.Rewrites
 	c.install(t.OID, s, true)
 	if automatic {
 		c.renewals.Add(1)
@@ -139,11 +137,8 @@ func (c *Cache) Changes(ctx context.Context) map[object.OID]Report {
 	return totals
 }
 
-// Due returns the tables whose statistics should be renewed. It returns none until the nodes share their statistics.
+// Due returns the tables whose statistics should be renewed.
 func (c *Cache) Due(ctx context.Context) (due []*catalog.Table) {
-	if !c.isShared() {
-		return nil
-	}
 	changes, snap := c.Changes(ctx), c.cfg.Catalog()
 	tables := slices.AppendSeq(c.knownTables(), maps.Keys(changes))
 	slices.Sort(tables)

@@ -22,8 +22,6 @@ type Table struct {
 	// Bytes is the approximate memory size of the statistics.
 	Bytes int64 `json:"bytes"`
 
-	// The remaining fields need format.SharedStatistics.
-
 	// Taken orders the samples of a table. It is about the start of the sample, in Unix microseconds.
 	Taken int64 `json:"taken,omitempty"`
 	// Rewrites is the catalog.Table.Rewrites of the descriptor.

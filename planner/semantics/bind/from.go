@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -248,11 +247,6 @@ func (b *QueryBinder) fromTransitionTable(f *FromClause, t *plan.VirtualTable, e
 
 // fromQuery binds a subquery in FROM.
 func (b *QueryBinder) fromQuery(f *FromClause, e *ast.DerivedTable) (logical.Relation, error) {
-	if e.Alias == "" {
-		if err := b.config.Catalog.Cluster.Require(format.UnnamedSubqueries, "a subquery in FROM without an alias"); err != nil {
-			return nil, resolve.At(err, e)
-		}
-	}
 	l := f.nonLateralLevel()
 	if e.Lateral {
 		l = f.lateralLevel()

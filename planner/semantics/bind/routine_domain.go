@@ -2,7 +2,6 @@ package bind
 
 import (
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/semantics/checked"
@@ -12,7 +11,7 @@ import (
 // would run the functions of the caller's domains as its owner.
 func (b *ExprBinder) passesDomains(d *catalog.Definition) bool {
 	mayBeStored := b.Inliner == nil
-	return !mayBeStored && !d.Routine.SecurityDefiner && !b.mayMatchIndex(d) && b.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+	return !mayBeStored && !d.Routine.SecurityDefiner && !b.mayMatchIndex(d)
 }
 
 // domainsOfCall returns the domains that the inputs give to the polymorphic and record types of a routine.

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
@@ -192,9 +191,6 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		if !b.Names.HasFunction(call) {
 			return nil, undefinedFunctionError(call.Schema+"."+call.Name, call, args)
 		}
-		if err := b.Config.Catalog.Cluster.Require(bundled.Named(bundled.OfFunction(f.Name)).Feature, "function %s", f.Name); err != nil {
-			return nil, err
-		}
 		return b.unnestArrayEquivalents(call, args, f.Arrays)
 	}
 	if isTextSearchSeries(call, args) {
@@ -248,9 +244,6 @@ func (b *ExprBinder) series(call *ast.Call, p *ClauseContext) ([]*plan.Series, e
 		return one(unnestSeries(call, names))
 	case "pg_options_to_table", "aclexplode", "pg_identify_object", "pg_partition_ancestors", "pg_partition_tree":
 		fields := outputColumnNames(call)
-		if strings.HasPrefix(call.Name, "pg_partition") && !b.Config.Catalog.Cluster.Has(format.Subtables) { // psql calls them for any table
-			return emptySeries([]datum.Type{datum.RegClass, datum.RegClass, datum.Bool, datum.Int4}[:len(fields)]...), nil
-		}
 		list := make([]*plan.Series, len(fields))
 		for i, field := range fields {
 			part, err := expr.NewFunction(call.Name+"."+field, args...)
@@ -322,9 +315,6 @@ func (b *ExprBinder) replicationSeries(call *ast.Call, args []expr.Expr) (list [
 func (b *ExprBinder) controlSystemSeries(call *ast.Call, args []expr.Expr) ([]*plan.Series, error) {
 	if len(args) > 0 {
 		return nil, undefinedFunctionError(call.Name, call, args)
-	}
-	if err := b.Config.Catalog.Cluster.Require(format.TransactionIDs, "function %s", call.Name); err != nil {
-		return nil, err
 	}
 	id, err := expr.NewFunction("pg_control_system.system_identifier")
 	if err == nil {

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
@@ -30,7 +29,7 @@ func ClusterSettings(snap *catalog.Snapshot, st *ast.AlterCluster) (catalog.Clus
 			return setSplitSetting(&s, o, &snap.Cluster)
 		}
 		if o.Name == "auto_balance" {
-			return setAutoBalance(&s, o, &snap.Cluster)
+			return setAutoBalance(&s, o)
 		}
 		return setClusterSetting(&s, o, partitions)
 	})
@@ -90,10 +89,7 @@ func setSplitSetting(s *catalog.ClusterSettings, o *core.OptionItem, c *catalog.
 	return err
 }
 
-func setAutoBalance(s *catalog.ClusterSettings, o *core.OptionItem, c *catalog.Cluster) error {
-	if err := c.Require(format.LoadBalancing, "option \"auto_balance\""); err != nil {
-		return err
-	}
+func setAutoBalance(s *catalog.ClusterSettings, o *core.OptionItem) error {
 	on, err := o.Bool()
 	s.NoAutoBalance = !on
 	return err

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/extension/bundled"
@@ -96,9 +95,6 @@ func resolveCommentTarget(b *core.Binder, s *ast.Comment, c *catalog.Comment) (o
 			return 0, 0, err
 		}
 		if t := snap.TableOfRow(datum.Type{OID: uint32(d.OID)}); t != nil {
-			if err := snap.Cluster.Require(format.RowTypeComments, "a comment on the row type of a table"); err != nil {
-				return 0, 0, err
-			}
 			b.Names.DependOnTable(t)
 			c.Target = catalog.RowTypeComment
 			return t.OID, catalog.TableClass, nil

@@ -35,9 +35,6 @@ func createExtension(b *core.Binder, s *ast.CreateExtension) (*plan.Plan, error)
 	if x == nil {
 		return nil, pgerror.NotSupported("extension %q", s.Name.Name).At(s.Name.Position())
 	}
-	if err := b.Config.Catalog.Cluster.Require(x.Feature, "extension %s", x.Name); err != nil {
-		return nil, err
-	}
 	if x.Untrusted && !b.Actor().Superuser {
 		return nil, pgerror.New(pgerror.InsufficientPrivilege, "permission denied to create extension %q", s.Name.Name).
 			WithHint("Must be superuser to create this extension.")
@@ -81,9 +78,6 @@ func checkExtensionNames(b *core.Binder, extension string, schema object.OID) er
 
 // moveExtension binds ALTER EXTENSION ... SET SCHEMA. The members of an extension take their schema from its definition.
 func moveExtension(b *core.Binder, s *ast.MoveExtension) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.MovedExtensions, "ALTER EXTENSION ... SET SCHEMA"); err != nil {
-		return nil, err
-	}
 	d := b.Config.Catalog.Extension(s.Name.Name)
 	if d == nil {
 		return nil, pgerror.New(pgerror.UndefinedObject, "extension %q does not exist", s.Name.Name)

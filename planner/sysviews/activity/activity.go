@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/waits"
 	"github.com/ssmr/ssmr/internal/sql/session"
@@ -68,10 +67,8 @@ func (r *Registry) List(snap *catalog.Snapshot) []pgcatalog.Activity {
 				info.User = role.Name
 			}
 		}
-		if snap.Cluster.Has(format.WaitEvents) {
-			wait := e.waits.Current()
-			info.WaitType, info.WaitEvent = wait.Type, wait.Event
-		}
+		wait := e.waits.Current()
+		info.WaitType, info.WaitEvent = wait.Type, wait.Event
 		if info.Query = strings.ToValidUTF8(info.Query, ""); strings.Contains(strings.ToLower(info.Query), "password") || lexer.MayHoldCredentials(info.Query) {
 			info.Query = lexer.Redact(info.Query, "password")
 		}

@@ -264,7 +264,7 @@ type Activity struct {
 	Query         string `json:"query"`   // the current or most recent query
 	QueryBegan    int64  `json:"query_began"`
 	InTransaction int64  `json:"in_transaction"` // transaction start time; 0 outside a transaction
-	// WaitType and WaitEvent describe a wait for anything but a lock. They need format.WaitEvents.
+	// WaitType and WaitEvent describe a wait for anything but a lock.
 	WaitType  string `json:"wait_type,omitempty"`
 	WaitEvent string `json:"wait_event,omitempty"`
 	// Transaction is the ID of the current or most recent transaction, as it appears in locks.
@@ -299,7 +299,7 @@ type BuildProgress struct {
 	Command  string `json:"command"` // for example, CREATE INDEX
 	Rows     int64  `json:"rows"`
 	RowsDone int64  `json:"rows_done"` // Rows is an estimate of the total, or 0 if unknown
-	// Others lists the indexes and constraints that the statement builds together with Index. It needs format.Jobs.
+	// Others lists the indexes and constraints that the statement builds together with Index.
 	Others []object.OID `json:"others,omitempty"`
 }
 

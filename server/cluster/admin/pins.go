@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -34,9 +33,6 @@ func (a *Admin) MoveDatabase(ctx context.Context, database object.OID, node obje
 // MoveGroup is like MoveDatabase for a placement group. It waits until the rows are in a dedicated partition that the node
 // leads. The pin ends when a move takes the placement group out of that partition or unpins it. The caller checks privileges.
 func (a *Admin) MoveGroup(ctx context.Context, group object.ID, node object.NodeID) error {
-	if err := a.Record.Catalog().Cluster.Require(format.GroupPins, "MOVE ... TO NODE"); err != nil {
-		return err
-	}
 	return a.move(ctx, catalog.NewGroupPin(group, node))
 }
 

@@ -90,7 +90,6 @@ func TestMoveGroup(t *testing.T) {
 		"arrival":           {during: func(s *catalog.Snapshot) { lead(s); s.Cluster.GroupPins[0].Arrived = true }, pins: "[{0 n2 false}]"},
 		"cancel":            {during: func(*catalog.Snapshot) {}, want: "57014", pins: withdrawn},
 		"cancel with rows":  {during: lead, want: "40003", pins: withdrawn},
-		"old version":       {before: func(s *catalog.Snapshot) { s.Cluster.Version = format.MinVersion }, want: "requires format version", pins: "[]"},
 		"dropped":           {before: func(s *catalog.Snapshot) { s.Groups.Delete(1) }, want: "42704", pins: "[]"},
 		"long key":          {key: strings.Repeat("x", maxPinnedKey+1), want: "54000", pins: "[]"},
 		"table requirement": {before: func(s *catalog.Snapshot) { s.Groups.Get(1).Rules.Require = map[string]string{"disk": "ssd"} }, want: "55000", pins: "[]"},

@@ -1,16 +1,19 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
@@ -29,6 +32,32 @@ var errMembersChanged = errors.New("the members of the cluster have changed")
 // version. They are equal if no upgrade is in progress. Finalize fails if a member is down or has an older binary. It
 // can be repeated after any error.
 func (s *Service) Finalize(ctx context.Context) (from, to int, err error) {
+	return s.finalize(ctx, math.MaxInt)
+}
+
+// RaiseTo returns when the cluster has at least the given version. Until then, it keeps trying to finalize an upgrade to it.
+func (s *Service) RaiseTo(ctx context.Context, version int) error {
+	var logged string
+	for {
+		// A cluster without a version is being founded, and gets the newest one.
+		if current := s.cfg.Record.Catalog().Cluster.Version; current == 0 || current >= version {
+			return nil
+		}
+		_, _, err := s.finalize(ctx, version)
+		if err != nil && ctx.Err() == nil {
+			if reason := cmp.Or(pgerror.From(err).Detail, err.Error()); reason != logged {
+				s.cfg.Logger.Warn("waiting for all nodes, to raise the format version of the cluster", "version", version, "reason", reason)
+				logged = reason
+			}
+		}
+		if err != nil && !backoff.Sleep(ctx, time.Second) {
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// finalize is like Finalize, but raises the version at most to limit.
+func (s *Service) finalize(ctx context.Context, limit int) (from, to int, err error) {
 	committed := false // some node may no longer be able to roll back
 	for range maxAttempts {
 		if err = s.cfg.Record.RefreshPlaces(ctx); err != nil {
@@ -36,8 +65,8 @@ func (s *Service) Finalize(ctx context.Context) (from, to int, err error) {
 		}
 		cluster := &s.cfg.Record.Catalog().Cluster
 		answers := s.askMembers(ctx, cluster, request{})
-		if from, to = cluster.Version, target(cluster, answers); from == to {
-			return from, to, ctx.Err()
+		if from, to = cluster.Version, min(target(cluster, answers), limit); from >= to {
+			return from, from, ctx.Err()
 		}
 		if err = checkAnswers(answers, to); err != nil {
 			break

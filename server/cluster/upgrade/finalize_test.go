@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/format"
@@ -88,7 +90,10 @@ func (c *fakeCluster) Call(ctx context.Context, to object.NodeID, _ uint16, req 
 	if c.beforeRequire != nil && strings.Contains(string(req), "require") {
 		c.requireOnce.Do(c.beforeRequire)
 	}
-	if s := c.running[to]; s != nil {
+	c.mu.Lock()
+	s := c.running[to]
+	c.mu.Unlock()
+	if s != nil {
 		return s.handle(ctx, "", req)
 	}
 	return nil, errors.New("unreachable")
@@ -171,4 +176,23 @@ func TestCanceledFinalizationHasUnknownOutcome(t *testing.T) {
 	if _, _, err := c.running["a"].Finalize(ctx); pgerror.From(err).Code != pgerror.StatementCompletionUnknown {
 		t.Errorf("got %v", err)
 	}
+}
+
+// A cluster whose version is too old to be served is raised as soon as all of its nodes run, and no further than necessary.
+func TestRaiseTo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		binary := format.Range{Min: 7, Max: 9}
+		c := newFakeCluster(binary, binary, binary)
+		a, raised := c.running["a"], make(chan error, 1)
+		delete(c.running, "c")
+		go func() { raised <- a.RaiseTo(t.Context(), 8) }()
+		time.Sleep(time.Minute + time.Millisecond)
+		if len(raised) > 0 || c.Catalog().Cluster.Version != 7 || c.dirs["a"] != 7 {
+			t.Fatal("the version was raised while a node was down")
+		}
+		c.start("c", "c", binary)
+		if err := <-raised; err != nil || c.record.Version != 8 || c.dirs["c"] != 8 {
+			t.Errorf("got %v, and the versions %d of the cluster and %d of a directory; want 8", err, c.record.Version, c.dirs["c"])
+		}
+	})
 }

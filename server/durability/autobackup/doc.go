@@ -10,9 +10,6 @@
 //     backup in the destination, in case the node failed just before it recorded its success.
 //   - A failed backup is retried after a delay that grows from one minute to one hour.
 //
-// A node of release 0.1.0 treats the claim as a lease, so during an upgrade it takes over a long backup. Two nodes then
-// briefly work on the same backup. That does no harm, because each attempt has its own ID.
-//
 // Every node runs an [Archiver]. The lease on the archive's consumer of the change log decides which of them writes segments:
 //
 //   - A node lists itself in the record while it has the setting. The consumer is dropped once no member is listed.

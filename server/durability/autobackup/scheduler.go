@@ -85,7 +85,6 @@ func (s *scheduler) list(ctx context.Context) ([]jobs.Job, error) {
 	j.Abort = func(ctx context.Context, _ jobs.Session) error { return s.skip(ctx, seen) }
 	if seen.Runner != "" {
 		j.Grace = takeoverGrace
-		j.OwnedBy = func(a *pgcatalog.Activity) bool { return a.PID == 0 && a.Job.Command == "BACKUP" } // on release 0.1.0
 	} else if seen.Failures > 0 {
 		j.Progress.Phase = "waiting for the next attempt"
 	}

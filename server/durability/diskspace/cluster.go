@@ -60,11 +60,11 @@ func NewCluster(own *Monitor, peers *rpc.Peers) *Cluster {
 	return c
 }
 
-// Announce sends this node's notices until ctx ends. enabled reports whether all nodes understand them.
-func (c *Cluster) Announce(ctx context.Context, enabled func() bool) {
+// Announce sends this node's notices until ctx ends.
+func (c *Cluster) Announce(ctx context.Context) {
 	for wasFull := false; ctx.Err() == nil; {
 		own := c.Of(c.peers.Self())
-		if (wasFull || own.LacksSpace()) && enabled() {
+		if wasFull || own.LacksSpace() {
 			rpc.CallAll(ctx, c.peers, rpc.MethodDiskLevel, own, func() []struct{} { return nil }, nil)
 		}
 		var repeat <-chan time.Time

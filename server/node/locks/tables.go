@@ -83,9 +83,8 @@ func (s *Service) checkSchemaWait(ctx context.Context, waiter, holder object.Tra
 	if err != nil {
 		return err
 	}
-	// A victim ends its wait in the same call that confirms the cycle. The wait would otherwise outlast the error by seconds,
-	// and an oracle of release 0.1.0 would also abort the next claim in the cycle. If the cycle is gone, the next call
-	// reports the wait again.
+	// A victim ends its wait in the same call that confirms the cycle. The wait would otherwise outlast the error by seconds.
+	// If the cycle is gone, the next call reports the wait again.
 	confirm := func(ctx context.Context) []deadlock.Wait {
 		others, _ := s.cfg.Oracle.ReportFenceWait(ctx, waiter, object.TransactionID{})
 		return append(others, deadlock.Wait{Waiter: waiter, Holder: holder})

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -21,7 +20,7 @@ type Signal struct {
 	End bool   `json:"end"`
 	// Key is the secret key of a client's cancel request. It is nil if the sender has checked the privileges.
 	Key *uint32 `json:"key,omitempty"`
-	// QueryBegan, if not 0, restricts the signal to the statement that began at that time. It needs format.Jobs.
+	// QueryBegan, if not 0, restricts the signal to the statement that began at that time.
 	QueryBegan int64 `json:"query_began,omitempty"`
 }
 
@@ -54,7 +53,7 @@ func (c Cluster) Signal(ctx context.Context, pid uint32, end bool) (exists bool,
 func (c Cluster) CancelStatement(ctx context.Context, of *pgcatalog.Activity) error {
 	s := Signal{PID: uint32(of.PID)}
 	hasClient := of.Client != "" // all statements of an internal session belong to one job
-	if hasClient && c.Port.Catalog().Cluster.Has(format.Jobs) {
+	if hasClient {
 		s.QueryBegan = of.QueryBegan
 	}
 	_, err := c.send(ctx, s)

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	partitionrpc "github.com/ssmr/ssmr/partitions/rpc"
 	"github.com/ssmr/ssmr/planner/sysviews/status"
@@ -39,7 +38,7 @@ func (l *groupList) add(id object.ID) (*listedGroup, error) {
 }
 
 // Groups implements status.Source. It returns the schema groups, and the other placement groups that have rows or have just
-// received commands. Without format.GroupUsage, partitions cannot list their placement groups, so it omits the idle ones.
+// received commands.
 func (m *Monitor) Groups(ctx context.Context, snap *catalog.Snapshot, descriptors map[object.TableID]*catalog.Table, admit func(object.ID) error) ([]status.PlacementGroup, error) {
 	l := &groupList{groups: make(map[object.ID]*listedGroup), admit: admit}
 	if err := m.findGroups(ctx, l, snap, descriptors); err != nil {
@@ -95,7 +94,7 @@ func (m *Monitor) findGroups(ctx context.Context, l *groupList, snap *catalog.Sn
 			tables = append(tables, id)
 		}
 	}
-	if len(tables) == 0 || !m.deps.View.Cluster().Has(format.GroupUsage) {
+	if len(tables) == 0 {
 		return nil
 	}
 	slices.Sort(tables)

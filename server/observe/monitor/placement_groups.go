@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
@@ -45,12 +44,8 @@ func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, erro
 	return groups, nil
 }
 
-// GroupWork returns the cumulative work of the reachable nodes for each placement group that has any. It returns nil until the
-// cluster has format.GroupUsage.
+// GroupWork returns the cumulative work of the reachable nodes for each placement group that has any.
 func (m *Monitor) GroupWork(ctx context.Context) (map[object.ID]status.Work, error) {
-	if !m.deps.View.Cluster().Has(format.GroupUsage) {
-		return nil, nil
-	}
 	reports, err := rpc.Gather[traffic.Report](ctx, m.deps.Peers, rpc.MethodGroupWork, nil)
 	sums := make(map[object.ID]status.Work)
 	for i := 0; i < len(reports) && err == nil; i++ {

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -70,34 +69,31 @@ func TestDedicatedPartitionsAreReused(t *testing.T) {
 }
 
 func TestLeadersFollowTheLoadOfPartitions(t *testing.T) {
-	for version, want := range map[int]int{format.MinVersion: 1, format.Version: 2} {
-		s := newSimulation(t, newTestCluster("a b c").found(6, 6))
-		s.Cluster.Version = version
+	s := newSimulation(t, newTestCluster("a b c").found(6, 6))
+	s.converge()
+	var busy []object.RaftGroupID
+	for _, p := range s.Partitions {
+		if s.Leaders[p.RaftGroup].Node == s.Leaders[1].Node {
+			s.extra[p.ID], busy = catalog.Usage{Load: 2000}, append(busy, p.RaftGroup)
+		}
+	}
+	s.converge()
+	leaders := make(map[object.NodeID]bool)
+	for _, g := range busy {
+		leaders[s.Leaders[g].Node] = true
+	}
+	if len(busy) != 2 || len(leaders) != 2 {
+		t.Errorf("the busy Raft groups %v have the leaders %v, want 2", busy, leaders)
+	}
+	clear(s.started)
+	for range 10 {
 		s.converge()
-		var busy []object.RaftGroupID
-		for _, p := range s.Partitions {
-			if s.Leaders[p.RaftGroup].Node == s.Leaders[1].Node {
-				s.extra[p.ID], busy = catalog.Usage{Load: 2000}, append(busy, p.RaftGroup)
-			}
-		}
-		s.converge()
-		leaders := make(map[object.NodeID]bool)
-		for _, g := range busy {
-			leaders[s.Leaders[g].Node] = true
-		}
-		if len(busy) != 2 || len(leaders) != want {
-			t.Errorf("version %d: the busy Raft groups %v have the leaders %v, want %d", version, busy, leaders, want)
-		}
-		clear(s.started)
-		for range 10 {
-			s.converge()
-		}
-		if len(s.started) > 0 {
-			t.Errorf("version %d: noise caused the steps %v", version, s.started)
-		}
-		clear(s.extra)
-		if s.converge(); len(s.Cluster.Weights.Partitions) > 0 {
-			t.Errorf("version %d: idle partitions keep the weights %v", version, s.Cluster.Weights.Partitions)
-		}
+	}
+	if len(s.started) > 0 {
+		t.Errorf("noise caused the steps %v", s.started)
+	}
+	clear(s.extra)
+	if s.converge(); len(s.Cluster.Weights.Partitions) > 0 {
+		t.Errorf("idle partitions keep the weights %v", s.Cluster.Weights.Partitions)
 	}
 }

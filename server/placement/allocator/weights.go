@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -56,7 +55,7 @@ func (d *decision) reweigh(samples []catalog.Weights) {
 		}
 	}
 	sameLayout := len(samples[0].Partitions) == d.partitions // a slot split makes the earlier samples of its source wrong
-	if sameLayout && d.plan.Next.Has(format.LoadBalancing) {
+	if sameLayout {
 		next.Partitions = d.unevenPartitions(samples, next.Spread)
 	}
 	changed := next.Spread != old.Spread || !maps.Equal(next.Databases, old.Databases) || !maps.Equal(next.Partitions, old.Partitions)

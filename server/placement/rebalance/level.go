@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/sysviews/status"
 	"github.com/ssmr/ssmr/plugins/placement"
@@ -19,7 +18,7 @@ var hashBudget = placement.Budget{MovesPerSecond: 10, BytesPerSecond: 16 << 20, 
 
 // isLeveled reports whether the loop moves the placement groups of t to even out the load of the nodes.
 func isLeveled(c *catalog.Cluster, t *catalog.Table) bool {
-	enabled := c.Has(format.LoadBalancing) && !c.Settings.NoAutoBalance && !c.Settings.AllocatorPaused && len(c.RaftGroups) > 1
+	enabled := !c.Settings.NoAutoBalance && !c.Settings.AllocatorPaused && len(c.RaftGroups) > 1
 	return enabled && t.Placement.Policy == "hash" && !t.Placement.IsPlugin && !t.Placement.Replicated
 }
 

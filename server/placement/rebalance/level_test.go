@@ -113,16 +113,15 @@ func TestLevelingNeedsReason(t *testing.T) {
 		length time.Duration
 		want   int
 	}{
-		"imbalance":   {want: 2},
-		"light load":  {load: 15},
-		"burst":       {length: 45 * time.Second},
-		"turned off":  {change: func(s *catalog.Snapshot) { s.Cluster.Settings.NoAutoBalance = true }},
-		"paused":      {change: func(s *catalog.Snapshot) { s.Cluster.Settings.AllocatorPaused = true }},
-		"old version": {change: func(s *catalog.Snapshot) { s.Cluster.Version = format.MinVersion }},
-		"splitting":   {change: func(s *catalog.Snapshot) { s.Cluster.RaftGroups[0].Split = new(catalog.RaftGroupSplit) }},
-		"closed":      {change: func(s *catalog.Snapshot) { s.Partitions[1].Closed = true }},
-		"required":    {change: func(s *catalog.Snapshot) { s.Groups.Get(peopleGroups).Rules.Require = map[string]string{"disk": "ssd"} }},
-		"reserved":    {change: func(s *catalog.Snapshot) { s.Cluster.GroupPins = []catalog.NodePin{{Node: "n2"}} }},
+		"imbalance":  {want: 2},
+		"light load": {load: 15},
+		"burst":      {length: 45 * time.Second},
+		"turned off": {change: func(s *catalog.Snapshot) { s.Cluster.Settings.NoAutoBalance = true }},
+		"paused":     {change: func(s *catalog.Snapshot) { s.Cluster.Settings.AllocatorPaused = true }},
+		"splitting":  {change: func(s *catalog.Snapshot) { s.Cluster.RaftGroups[0].Split = new(catalog.RaftGroupSplit) }},
+		"closed":     {change: func(s *catalog.Snapshot) { s.Partitions[1].Closed = true }},
+		"required":   {change: func(s *catalog.Snapshot) { s.Groups.Get(peopleGroups).Rules.Require = map[string]string{"disk": "ssd"} }},
+		"reserved":   {change: func(s *catalog.Snapshot) { s.Cluster.GroupPins = []catalog.NodePin{{Node: "n2"}} }},
 		"database": {change: func(s *catalog.Snapshot) {
 			s.Cluster.Weights.Databases = map[object.HashSlot]catalog.Usage{1: {Load: 400}}
 		}},

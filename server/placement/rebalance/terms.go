@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/sysviews/status"
@@ -54,10 +53,6 @@ func (r *round) withIdleGroups(ctx context.Context, busy []status.PlacementGroup
 // It changes only what differs, so the next round repeats whatever fails or is interrupted.
 func (r *round) applyTerms(ctx context.Context) {
 	if _, ok := r.budget(); !ok || len(r.answers) == 0 || !r.deps.Active() {
-		return
-	}
-	if err := r.deps.Oracle.Catalog().Cluster.Require(format.GroupLimits, "a policy that returns terms"); err != nil {
-		r.reject([]error{err})
 		return
 	}
 	var rejected []error

@@ -78,7 +78,7 @@ func offsetLSN(lsn datum.Datum, offset *apd.Decimal) (datum.Datum, error) {
 	return datum.Null, pgerror.New(pgerror.InvalidParameterValue, "pg_lsn out of range")
 }
 
-// TransactionIDFunctions returns the functions that need format.TransactionIDs.
+// TransactionIDFunctions returns the functions for xid8, and those that describe a standby.
 func TransactionIDFunctions() []sqlfn.Def {
 	return []sqlfn.Def{
 		sqlfn.Define(5084, "xid8eq", "xid8,xid8", "bool", "", sqlfn.OpEq),
@@ -98,7 +98,7 @@ func TransactionIDFunctions() []sqlfn.Def {
 	}
 }
 
-// MessageFunctions returns the functions that need format.LogicalMessages.
+// MessageFunctions returns the variants of pg_logical_emit_message.
 func MessageFunctions() []sqlfn.Def {
 	return []sqlfn.Def{
 		inSession(3577, "pg_logical_emit_message", "bool,text,text", "pg_lsn", "vh"),

@@ -2,7 +2,7 @@ package systemfn
 
 import "github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 
-// InquiryFunctions returns the functions that need format.InquiryFunctions.
+// InquiryFunctions returns has_parameter_privilege, and the functions that return one column of pg_stat_all_tables.
 func InquiryFunctions() []sqlfn.Def {
 	ofTable := func(oid uint32, name, result string) sqlfn.Def {
 		return sqlfn.Define(oid, name, "oid", result, "sh", CatalogFunction(name))

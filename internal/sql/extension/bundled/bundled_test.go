@@ -36,8 +36,8 @@ func definedTypes() (list []datum.Type) {
 
 func TestTypes(t *testing.T) {
 	for _, typ := range definedTypes() {
-		if x := Named(typ.Extension()); x == nil || x.Feature.Version() == 0 {
-			t.Errorf("the extension of type %s is not listed, or has no format gate", typ)
+		if Named(typ.Extension()) == nil {
+			t.Errorf("the extension of type %s is not listed", typ)
 		}
 		if hasClass := ClassOf("btree", "", typ) >= 0; hasClass != typ.IsComparable() {
 			t.Errorf("type %s has a default btree class: %v, want %v", typ, hasClass, typ.IsComparable())

@@ -1,7 +1,6 @@
 package hstore
 
 import (
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/extension"
 )
@@ -22,7 +21,7 @@ func Extension() *extension.Extension {
 	}}
 	return &extension.Extension{
 		Name: "hstore", Version: "1.8", About: "a type that maps text keys to text values",
-		Feature: format.ExtensionTypes, HasOperators: true,
+		HasOperators: true, OwnsClasses: true,
 		Functions: append(comparisons(), functions()...),
 		SetFunctions: []extension.SetFunction{
 			{Name: "skeys", Arrays: []string{"akeys"}},

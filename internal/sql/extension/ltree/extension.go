@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/extension"
 )
 
@@ -14,7 +13,7 @@ func Extension() *extension.Extension {
 	comparisons := extension.Comparisons(95100, Type)
 	return &extension.Extension{
 		Name: "ltree", Version: "1.2", About: "a type for paths in a tree",
-		Feature: format.ExtensionTypes, HasOperators: true,
+		HasOperators: true, OwnsClasses: true,
 		Functions: slices.Concat(comparisons, functions(), operators()),
 		OperatorClasses: []extension.OperatorClass{
 			{Name: "ltree_ops", Method: "btree", Type: Type, Default: true},

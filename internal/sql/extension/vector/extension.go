@@ -1,7 +1,6 @@
 package vector
 
 import (
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr/aggfn"
 	"github.com/ssmr/ssmr/internal/sql/extension"
@@ -13,7 +12,7 @@ func Extension() *extension.Extension {
 	const notice = "Searches for nearest neighbors are exact, and read all rows that satisfy the other conditions."
 	x := &extension.Extension{
 		Name: "vector", Version: "0.8.1", About: "vector types with exact search for nearest neighbors",
-		Feature: format.ExtensionTypes, HasOperators: true,
+		HasOperators: true, OwnsClasses: true,
 		Functions: []extension.Function{
 			extension.Define(95280, "hamming_distance", "bit,bit", "float8", "", bitDistance(hammingDistance), "<~>"),
 			extension.Define(95281, "jaccard_distance", "bit,bit", "float8", "", bitDistance(jaccardDistance), "<%>"),

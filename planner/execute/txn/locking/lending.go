@@ -42,7 +42,6 @@ func (l *Rows) Export(state *delegation.TxnState) {
 		state.Grants = append(state.Grants, delegation.Grant{Partition: p, Grant: grant})
 	}
 	state.ClientRelies, state.LocksLost = l.clientRelies, l.lost
-	state.ForeignKeyRelies = true // makes a node of release 0.1.0 present the grants at commit
 }
 
 // Adopt records the locks that Export has described on another node. A borrowed transaction calls it once, and takes over the ID.

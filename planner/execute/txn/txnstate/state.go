@@ -25,7 +25,6 @@ type State struct {
 	Delegated    bool // the transaction runs a statement of another node
 	Borrowed     bool // it also continues a transaction of that node, which keeps the locks
 	Ended        bool // the transaction has committed or rolled back
-	OrdersWrites bool // the cluster has format.OrderedChanges
 	// Set is replaced when the transaction ends, so a part must not keep it.
 	Set *rwset.ReadWriteSet
 	// InChangeList has the tables whose writes are in the transaction's change list. It is nil until the commit.
@@ -45,7 +44,7 @@ func (s *State) Effect(o *rwset.TrackedObject, target command.Target, write bool
 	case e.Kind == command.EffectNone:
 	case s.InChangeList[o.ID.Table()]:
 		e.Order = command.InChangeList
-	case s.OrdersWrites:
+	default:
 		e.Order = o.Order()
 	}
 	return e

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -25,9 +24,6 @@ const (
 
 // CreateStatistics binds CREATE STATISTICS.
 func CreateStatistics(b *core.Binder, s *ast.CreateStatistics) (*plan.Plan, error) {
-	if err := b.Config.Catalog.Cluster.Require(format.StatisticsObjects, "CREATE STATISTICS"); err != nil {
-		return nil, err
-	}
 	t, err := statisticsTable(b, s.Table)
 	if err != nil {
 		return nil, resolve.WithoutPosition(err)

@@ -101,7 +101,7 @@ func readsTemporary(b *core.Binder, v *catalog.View) bool {
 // statement fills it.
 func CreateTableAs(ctx context.Context, b *core.Binder, s *ast.CreateTableAs) (*plan.Plan, error) {
 	p := &plan.Plan{Tag: "CREATE TABLE AS"}
-	t := &catalog.Table{Name: s.Name.Name, Unlogged: s.Persistence == ast.Unlogged && tables.KeepsUnlogged(b)}
+	t := &catalog.Table{Name: s.Name.Name, Unlogged: s.Persistence == ast.Unlogged}
 	if s.Kind == ast.MaterializedView {
 		p.Tag, t.View = "CREATE MATERIALIZED VIEW", &catalog.View{Materialized: true, Populated: !s.Empty}
 	}

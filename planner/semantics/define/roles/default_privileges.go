@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -30,9 +29,6 @@ func AlterDefaultPrivileges(b *core.Binder, s *ast.AlterDefaults) (*plan.Plan, e
 	}
 	if s.Grant.On == ast.OnType {
 		class, what = catalog.TypeClass, "type"
-		if err := b.Config.Catalog.Cluster.Require(format.TypePrivileges, "a privilege on a type"); err != nil {
-			return nil, err
-		}
 	}
 	all := class.AllPrivileges()
 	var rights privilege.Set

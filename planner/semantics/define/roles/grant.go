@@ -231,9 +231,6 @@ func (g *grantBinder) bindAllRoutines(schema *catalog.Schema) error {
 // bindType binds privileges on a type or a domain.
 func (g *grantBinder) bindType(name ast.TableName) error {
 	b := g.binder
-	if err := b.Config.Catalog.Cluster.Require(format.TypePrivileges, "a privilege on a type"); err != nil {
-		return err
-	}
 	t, domain, err := b.Names.TypeOrDomain(ast.TypeName{Schema: name.Schema, Name: name.Name})
 	if err != nil {
 		return resolve.WithoutPosition(err)

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -40,9 +39,6 @@ func signatureType(b *core.Binder, n ast.RoutineType) (catalog.TypeRef, error) {
 	}
 	if (n.Schema == "" || n.Schema == "pg_catalog") && n.Bounds == nil {
 		if t, ok := catalog.PseudoType(n.Name); ok {
-			if err := b.Config.Catalog.Cluster.Require(format.RangeTypes, "type %s", n.Name); err != nil && catalog.IsPolymorphicRange(t) {
-				return catalog.TypeRef{}, err
-			}
 			return catalog.TypeRef{Type: t}, nil
 		}
 		if slices.Contains(unsupportedPseudoTypes, n.Name) {

@@ -101,7 +101,7 @@ func (d *Builder) setPrimaryKey(con *ast.Constraint, columns []int) error {
 	if _, err := d.includeColumns(con.Include); err != nil { // only validated: a lookup by key returns all columns anyway
 		return err
 	}
-	options, err := indexOptions(d.Binder, "btree", con.Options)
+	options, err := indexOptions("btree", con.Options)
 	if err != nil {
 		return err
 	}

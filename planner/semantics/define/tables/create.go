@@ -51,7 +51,7 @@ func Create(ctx context.Context, b *core.Binder, s *ast.CreateTable) (*plan.Plan
 		return nil, pgerror.New(pgerror.DuplicateTable, "relation %q already exists", s.Name.Name)
 	}
 	d := &Builder{Binder: b, Table: &catalog.Table{Schema: schema, Name: s.Name.Name}}
-	d.Table.Unlogged = s.Persistence == ast.Unlogged && KeepsUnlogged(b)
+	d.Table.Unlogged = s.Persistence == ast.Unlogged
 	parent, err := d.parentOfNewTable(s)
 	if err == nil && parent != nil {
 		err = d.inheritColumns(parent)

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -20,7 +19,7 @@ func (a *Alterer) dropForeignKey(i int) {
 	t := a.Table
 	k := t.ForeignKeys[i]
 	a.Changed = true
-	if k.OID == 0 || k.OID != t.Placement.Follow || !a.Binder.Config.Catalog.Cluster.Has(format.DroppedKeys) {
+	if k.OID == 0 || k.OID != t.Placement.Follow {
 		t.ForeignKeys = slices.Delete(t.ForeignKeys, i, i+1)
 		return
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -13,9 +12,6 @@ import (
 
 // addExclusion adds an exclusion constraint.
 func (d *Builder) addExclusion(con *ast.Constraint) error {
-	if err := d.Binder.Config.Catalog.Cluster.Require(format.ExclusionConstraints, "EXCLUDE"); err != nil {
-		return err
-	}
 	t, s := d.Table, con.Exclusion
 	x := catalog.Index{Name: con.Name, Method: cmp.Or(s.Method, "btree"), Constraint: true, Deferrable: con.Deferrable, Deferred: con.Deferred}
 	switch x.Method {

@@ -16,7 +16,7 @@ import (
 // hasOperatorClass reports whether an index may name an operator class. Release 0.1.0 accepts the classes of its extensions
 // even if they are not installed, so that stays allowed.
 func hasOperatorClass(b *core.Binder, name string) bool {
-	if x := bundled.Named(bundled.OfClass(name)); x != nil && x.Feature.Version() != 0 {
+	if x := bundled.Named(bundled.OfClass(name)); x != nil && x.OwnsClasses {
 		return b.Config.Catalog.Extension(x.Name) != nil
 	}
 	return pgcatalog.IsOperatorClass(name)

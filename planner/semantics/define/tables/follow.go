@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -286,7 +285,7 @@ func (a *Alterer) stopFollowing() {
 		t.Columns[i] = catalog.Column{Name: catalog.DroppedColumnName(i), Type: t.Columns[i].Type, Dropped: true, Hidden: true, GroupCopy: true}
 	}
 	a.useDefaultPlacement(key)
-	if old := a.Base.FollowedKey(); keyIsGone && old != nil && a.Binder.Config.Catalog.Cluster.Has(format.AwaitedColumns) {
+	if old := a.Base.FollowedKey(); keyIsGone && old != nil {
 		t.Placement.AwaitedColumns = old.Columns
 	}
 }

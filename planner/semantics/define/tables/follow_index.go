@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -53,7 +52,7 @@ func routesSearches(t *catalog.Table, k *catalog.ForeignKey, parent *catalog.Tab
 // choice affects only speed, because equal entries have the same slot in any case. See "Generated keys" in planner/execute/DESIGN.md.
 func (d *Builder) chooseHashedKeys(x *catalog.Index) []int {
 	t := d.Table
-	if !x.Unique || x.InGroup || t.Placement.Group.Columns == 0 || !d.Binder.Config.Catalog.Cluster.Has(format.HashedKeys) {
+	if !x.Unique || x.InGroup || t.Placement.Group.Columns == 0 {
 		return nil
 	}
 	position := func(column int) int {

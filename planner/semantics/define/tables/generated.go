@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -38,7 +37,7 @@ func (d *Builder) bindPendingGenerated() error {
 		if x, err = expr.Coerce(x, c.Type, expr.Assignment); err != nil {
 			return resolve.At(err, g.con.Expr)
 		}
-		hasDomain := d.Binder.Exprs.IsChecked(x, c.Domain) && d.Binder.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+		hasDomain := d.Binder.Exprs.IsChecked(x, c.Domain)
 		if x, err = Fold(d.Binder, x); err != nil {
 			return resolve.At(err, g.con.Expr)
 		}
@@ -70,11 +69,6 @@ func (d *Builder) checkGenerationExpr(x expr.Expr, con *ast.Constraint) error {
 func checkGeneratedVolatility(b *core.Binder, x expr.Expr) error {
 	if expr.VolatilityOf(withoutImplicitCasts(x)) != expr.Immutable || expr.NeedsSession(x) {
 		return pgerror.New(pgerror.InvalidObjectDefinition, "generation expression is not immutable")
-	}
-	if expr.VolatilityOf(x) != expr.Immutable {
-		if err := b.Config.Catalog.Cluster.Require(format.StableGeneratedCasts, "a generated column whose conversion depends on settings"); err != nil {
-			return err
-		}
 	}
 	return nil
 }

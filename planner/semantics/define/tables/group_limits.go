@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
@@ -15,9 +14,6 @@ import (
 func LimitGroups(b *core.Binder, s *ast.LimitGroups) (*plan.Plan, error) {
 	snap := b.Config.Catalog
 	b.Privileges.RequireRole(catalog.Admin) // the owner of a schema may be the tenant
-	if err := snap.Cluster.Require(format.GroupLimits, "LIMIT of a placement group"); err != nil {
-		return nil, err
-	}
 	change, err := limitChangeOf(s)
 	if err != nil {
 		return nil, err

@@ -147,7 +147,7 @@ func (d *Builder) bindIndexParts(x *catalog.Index, s *ast.CreateIndex) (names []
 		return nil, err
 	}
 	if ast.IsBuiltinMethod(x.Method) {
-		if x.Options, err = indexOptions(d.Binder, x.Method, s.Options); err != nil {
+		if x.Options, err = indexOptions(x.Method, s.Options); err != nil {
 			return nil, err
 		}
 	}
@@ -369,7 +369,7 @@ func (d *Builder) addUniqueConstraint(con *ast.Constraint, columns []int) error 
 	}
 	x := catalog.Index{Name: con.Name, Method: "btree", Unique: true, Constraint: true, Primary: con.Kind == ast.PrimaryKeyConstraint,
 		Deferrable: con.Deferrable, Deferred: con.Deferred, NullsNotDistinct: con.NullsNotDistinct, Include: include}
-	if x.Options, err = indexOptions(d.Binder, x.Method, con.Options); err != nil {
+	if x.Options, err = indexOptions(x.Method, con.Options); err != nil {
 		return err
 	}
 	names := make([]string, len(columns))

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -22,14 +21,6 @@ func needsCompanion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) 
 		return false
 	}
 	return slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return keyLocale(snap, t, &k) != "" })
-}
-
-// companionVersion returns the catalog.Index.CollationVersion of a new companion.
-func companionVersion(snap *catalog.Snapshot) string {
-	if snap.Cluster.Has(format.PackedSortKeys) {
-		return collatefn.PackedVersion()
-	}
-	return collatefn.Version()
 }
 
 // keyLocale returns the locale that orders an index key, or "" if it is ordered by bytes.
@@ -87,7 +78,7 @@ func (d *Builder) addCompanions(reset []object.OID) error {
 			return err
 		}
 		t.Indexes = append(t.Indexes, catalog.Index{Name: x.Name, Method: x.Method, Keys: keys, Where: x.Where, Reads: x.Reads,
-			CollationVersion: companionVersion(d.Binder.Config.Catalog)})
+			CollationVersion: collatefn.PackedVersion()})
 		companion := &t.Indexes[len(t.Indexes)-1]
 		if err := d.chooseIndexStorage(companion); err != nil {
 			return err
@@ -113,7 +104,7 @@ func (d *Builder) companionKeys(x *catalog.Index) ([]catalog.IndexKey, error) {
 			value, err = expr.WithoutCollateClauses(value)
 		}
 		if err == nil {
-			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey(companionVersion(d.Binder.Config.Catalog))
+			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey(collatefn.PackedVersion())
 		}
 		if err != nil {
 			return nil, err

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/semantics/define/core"
@@ -65,11 +64,7 @@ func numericParameter(kind string, decimals int, low, high float64) func(name, v
 }
 
 // indexOptions validates the storage parameters of an index with a built-in access method, and returns catalog.Index.Options.
-// Until the cluster can store them, it ignores them as earlier releases did.
-func indexOptions(b *core.Binder, method string, options []ast.Option) (stored []string, err error) {
-	if !b.Config.Catalog.Cluster.Has(format.IndexParameters) {
-		return nil, nil
-	}
+func indexOptions(method string, options []ast.Option) (stored []string, err error) {
 	for i, o := range options {
 		parameter := indexParameters[o.Name]
 		if !slices.Contains(parameter.methods, method) {
@@ -107,7 +102,7 @@ func (a *Alterer) alterIndexOptions(x *catalog.Index, s *ast.AlterIndex) (err er
 	}
 	var added []string
 	if !s.Reset {
-		if added, err = indexOptions(a.Binder, method, s.Options); err != nil {
+		if added, err = indexOptions(method, s.Options); err != nil {
 			return err
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -73,8 +73,8 @@ func mayDivideByZero(x expr.Expr) (found bool) {
 }
 
 // foldedKeys returns the keys of x, with FoldsUnicode set as it would be in a new index.
-func foldedKeys(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) []catalog.IndexKey {
-	allowed := snap.Cluster.Has(format.UnicodeIndexKeys) && !x.Inverted && localEntries(t, *x) != nil
+func foldedKeys(t *catalog.Table, x *catalog.Index) []catalog.IndexKey {
+	allowed := !x.Inverted && localEntries(t, *x) != nil
 	keys := slices.Clone(x.Keys)
 	for i := range keys {
 		keys[i].FoldsUnicode = allowed && index.MayFoldUnicode(&keys[i])
@@ -87,7 +87,7 @@ func foldedKeys(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) []ca
 func (d *Builder) chooseCaseFolding(changed []object.OID) {
 	for i := range d.Table.Indexes {
 		if x := &d.Table.Indexes[i]; x.OID == 0 || slices.Contains(changed, x.OID) {
-			x.Keys = foldedKeys(d.Binder.Config.Catalog, d.Table, x)
+			x.Keys = foldedKeys(d.Table, x)
 		}
 	}
 }
@@ -189,8 +189,8 @@ func (a *Alterer) refreshIndexStorage(column int) error {
 // value columns or the entries for non-ASCII keys.
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
 	c := t.Companion(x.Name)
-	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(snap, t, x)) ||
-		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != companionVersion(snap))
+	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(t, x)) ||
+		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.PackedVersion())
 }
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
@@ -222,7 +222,7 @@ func RebuildIndexes(ctx context.Context, b *core.Binder, s *ast.RebuildIndexes) 
 		if !slices.Contains(s.Indexes, x.Name) {
 			continue
 		}
-		if !slices.Equal(x.Keys, foldedKeys(b.Config.Catalog, a.Table, x)) {
+		if !slices.Equal(x.Keys, foldedKeys(a.Table, x)) {
 			a.refolded, a.Changed = append(a.refolded, x.OID), true
 		}
 		if lacksValueColumn(a.Table, x) {

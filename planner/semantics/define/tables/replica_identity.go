@@ -4,9 +4,7 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
-	"github.com/ssmr/ssmr/planner/semantics/define/core"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
@@ -55,16 +53,13 @@ func checkIdentityIndex(t *catalog.Table, x *catalog.Index) error {
 	return nil
 }
 
-// KeepsUnlogged reports whether a table can be marked as unlogged. Otherwise it is permanent, as in release 0.1.0.
-func KeepsUnlogged(b *core.Binder) bool { return b.Config.Catalog.Cluster.Has(format.UnloggedTables) }
-
 // setUnlogged handles SET LOGGED and SET UNLOGGED. As in PostgreSQL 15, they do not change a partitioned table.
 func (a *Alterer) setUnlogged(unlogged bool) error {
 	t, snap := a.Table, a.Binder.Config.Catalog
 	if snap.Temporary(t) {
 		return pgerror.New(pgerror.InvalidTableDefinition, "cannot change logged status of table %q because it is temporary", t.Name)
 	}
-	if t.Unlogged == unlogged || t.Division != nil || !KeepsUnlogged(a.Binder) {
+	if t.Unlogged == unlogged || t.Division != nil {
 		return nil
 	}
 	isListed := func(d *catalog.Definition) bool {

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -23,11 +22,6 @@ import (
 // parentOfNewTable resolves the table of PARTITION OF or INHERITS, and links the new table to it. It returns nil if there is none.
 func (d *Builder) parentOfNewTable(s *ast.CreateTable) (parent *catalog.Table, err error) {
 	b := d.Binder
-	if s.PartitionBy != nil || s.Parent != nil {
-		if err := b.Config.Catalog.Cluster.Require(format.Subtables, "a table with partitions or inheritance"); err != nil {
-			return nil, err
-		}
-	}
 	if s.Parent == nil {
 		return nil, nil
 	}
@@ -287,9 +281,6 @@ func (a *Alterer) attach(ctx context.Context, x *ast.AttachPartition) error {
 // join makes an existing table a subtable of parent, whose columns and check constraints it must have.
 func (a *Alterer) join(parent *catalog.Table, bound *ast.PartitionBound) error {
 	t, snap := a.Table, a.Binder.Config.Catalog
-	if err := snap.Cluster.Require(format.Subtables, "a table with partitions or inheritance"); err != nil {
-		return err
-	}
 	if t.OID == parent.OID || slices.Contains(snap.Descendants(t), parent) {
 		return pgerror.New(pgerror.DuplicateTable, "circular inheritance not allowed").WithDetail("%q is already a child of %q.", parent.Name, t.Name)
 	}

@@ -75,7 +75,7 @@ func (a *domainAlterer) applyAction(action ast.AlterAction) error {
 			return err
 		}
 		added.NotValid = x.Constraint.NotValid
-		added.Untested = added.NotValid && a.Config.Catalog.Cluster.Has(format.DomainsCheckedOnce)
+		added.Untested = added.NotValid
 		d.Checks = append(d.Checks, added)
 		if !added.Untested {
 			a.validated = &added
@@ -222,9 +222,6 @@ func (a *domainAlterer) violation(t *catalog.Table, i int) (v command.ViolationQ
 		return v, err
 	}
 	v.Err = command.ConstraintError(pgerror.CheckViolation, t, "", "column \"%s\" of table \"%s\" contains values that violate the new constraint", c.Name, t.Name)
-	if a.validated.NotValid { // an older node checks every column of an updated row, even unchanged ones
-		v.Err = a.Config.Catalog.Cluster.Require(format.DomainsCheckedOnce, "a NOT VALID constraint that values in column \"%s\" of table \"%s\" violate", c.Name, t.Name)
-	}
 	holds, err := expr.Decode(a.validated.Expr)
 	if err == nil {
 		holds, err = expr.MapColumns(holds, func(int) int { return i })

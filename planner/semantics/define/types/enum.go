@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
@@ -19,12 +18,7 @@ import (
 // maxLabel is the maximum length of an enum label in bytes.
 const maxLabel = 63
 
-func checkLabel(b *core.Binder, label string) error {
-	if label == "" {
-		if err := b.Config.Catalog.Cluster.Require(format.EmptyEnumLabels, "an empty enum label"); err != nil {
-			return err
-		}
-	}
+func checkLabel(label string) error {
 	if len(label) > maxLabel {
 		return pgerror.New(pgerror.InvalidName, "invalid enum label %q", label).WithDetail("Labels must be %d bytes or less.", maxLabel)
 	}
@@ -36,7 +30,7 @@ func checkLabel(b *core.Binder, label string) error {
 func checkLabels(b *core.Binder, labels []string) error {
 	size, seen := 0, make(map[string]bool)
 	for _, label := range labels {
-		if err := checkLabel(b, label); err != nil {
+		if err := checkLabel(label); err != nil {
 			return err
 		}
 		if size += len(label); size > tables.MaxDefinitionBytes {
@@ -146,7 +140,7 @@ func Alter(b *core.Binder, s *ast.AlterType) (*plan.Plan, error) {
 
 // addEnumValue adds a value to an enum. With IF NOT EXISTS, it returns a notice if the value already exists.
 func addEnumValue(b *core.Binder, e *catalog.Enum, s *ast.AlterType) (*plan.Notice, error) {
-	if err := checkLabel(b, *s.Add); err != nil {
+	if err := checkLabel(*s.Add); err != nil {
 		return nil, err
 	}
 	if e.Find(*s.Add) >= 0 {

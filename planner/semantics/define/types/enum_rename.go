@@ -32,7 +32,7 @@ type enumRenamer struct {
 
 // renameEnumValue returns the change that gives an enum value a new label.
 func renameEnumValue(b *core.Binder, d catalog.Definition, from, to string) (*plan.ChangeDefinitions, error) {
-	if err := checkLabel(b, to); err != nil {
+	if err := checkLabel(to); err != nil {
 		return nil, err
 	}
 	at := d.Enum.Find(from)
