@@ -20,6 +20,8 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/loglimit"
 	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/service"
 	"github.com/ssmr/ssmr/planner"
@@ -61,7 +63,8 @@ func (n *Node) openUpgrades(ctx context.Context) error {
 			// Always write the identity, because an earlier attempt may have changed it only in memory.
 			return n.dir.Update(func(id *datadir.Identity) { id.Format = max(id.Format, version) })
 		},
-		Record: n.view.Cache, Transport: n.peers.Transport, Logger: n.log.With("part", "upgrade"), CrashPoints: n.cfg.Env.CrashPoints,
+		Replicas: upgradedReplicas{n.replicas.host, n.replicas.service, n.stores.state},
+		Record:   n.view.Cache, Transport: n.peers.Transport, Logger: n.log.With("part", "upgrade"), CrashPoints: n.cfg.Env.CrashPoints,
 	})
 	if err := n.sql.upgrades.Adopt(); err != nil {
 		return err
@@ -73,6 +76,22 @@ func (n *Node) openUpgrades(ctx context.Context) error {
 	})
 	return n.sql.upgrades.RaiseTo(ctx, format.ServedVersion)
 }
+
+// upgradedReplicas implements upgrade.Replicas.
+type upgradedReplicas struct {
+	host       *replication.Host
+	partitions *service.Service
+	*storage.Store
+}
+
+func (u upgradedReplicas) RaftGroups() (list []upgrade.Replica) {
+	for _, g := range u.host.RaftGroups() {
+		list = append(list, g)
+	}
+	return list
+}
+
+func (u upgradedReplicas) Converting() bool { return u.partitions.HasUncountedGroups() }
 
 // pluginStartupWait limits how long startup waits for placement plugins. After that, clients are served, and the
 // fallback policy places rows until the plugin is ready.

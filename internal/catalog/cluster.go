@@ -34,6 +34,9 @@ type Cluster struct {
 	// Dedicated lists the partitions that have no hash slots, and receive only the placement group of a pin. Those that no
 	// pin has are spare. Only the oracle changes the list.
 	Dedicated []object.PartitionID `json:"dedicated,omitempty"`
+	// OldEntries means that a replica may still apply log entries from before Version was raised, or convert data of that time.
+	// It needs format.UpgradeBarrier.
+	OldEntries bool `json:"old_entries,omitempty"`
 }
 
 // ClusterSettings holds the parameters of ALTER CLUSTER.

@@ -76,6 +76,9 @@ var StoredLabels = Feature{14}
 // catalog.Composite.Extended, and the function current_fields.
 var ExtendedComposites = Feature{14}
 
+// UpgradeBarrier adds catalog.Cluster.OldEntries, and the requests with which finalization clears it.
+var UpgradeBarrier = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -70,6 +70,18 @@ func (s *Service) uncountedPartitions() (list []object.PartitionID) {
 	return list
 }
 
+// HasUncountedGroups reports whether any replica on this node still needs command.CountGroups.
+func (s *Service) HasUncountedGroups() bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, r := range s.replicas {
+		if r.machine.NeedsGroupCount() {
+			return true
+		}
+	}
+	return false
+}
+
 // countGroups continues to count the rows of release 0.1.0. It pauses after a while, so that index builds get their turn.
 func (s *Service) countGroups(ctx context.Context, execute executeFunc) {
 	deadline := time.Now().Add(10 * indexCheckInterval)

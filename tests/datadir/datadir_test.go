@@ -205,3 +205,12 @@ func TestGroupSizesOfBaseline(t *testing.T) {
 	mustExec(t, conn, "ALTER CLUSTER FINALIZE UPGRADE")
 	want("the finalization", "a|3004|3000\nb|2|0\n")
 }
+
+// Finalization ends only after the replicas have passed its barrier.
+func TestFinalizationLeavesNoOldEntries(t *testing.T) {
+	node := start(t, extract(t, fixture{format.MinVersion, format.MinVersion}.dataDir()))
+	mustExec(t, connect(t, node), "ALTER CLUSTER FINALIZE UPGRADE")
+	if c := node.Catalog().Cluster; c.Version != format.Version || c.OldEntries {
+		t.Errorf("the cluster has version %d and OldEntries %v, want %d without old entries", c.Version, c.OldEntries, format.Version)
+	}
+}

@@ -30,9 +30,19 @@ var errMembersChanged = errors.New("the members of the cluster have changed")
 
 // Finalize raises the cluster's version to the highest one that any member supports, and returns the old and the new
 // version. They are equal if no upgrade is in progress. Finalize fails if a member is down or has an older binary. It
-// can be repeated after any error.
+// can be repeated after any error. It returns when no replica needs the log entries of the old version.
 func (s *Service) Finalize(ctx context.Context) (from, to int, err error) {
-	return s.finalize(ctx, math.MaxInt)
+	if from, to, err = s.finalize(ctx, math.MaxInt); err != nil {
+		return 0, 0, err
+	}
+	// The barrier follows the new version, because nodes log old commands until they have it. After a crash in between, the
+	// record says that the barrier is missing.
+	if s.cfg.Record.Catalog().Cluster.OldEntries {
+		if err := s.barrier(ctx, to); err != nil {
+			return 0, 0, finalizeError(err, to, true)
+		}
+	}
+	return from, to, nil
 }
 
 // RaiseTo returns when the cluster has at least the given version. Until then, it keeps trying to finalize an upgrade to it.
@@ -110,6 +120,7 @@ func (s *Service) raise(ctx context.Context, cluster *catalog.Cluster, version i
 			n.MinVersion, n.MaxVersion = r.MinVersion, r.MaxVersion
 		}
 		next.Version = version
+		next.OldEntries = next.Has(format.UpgradeBarrier)
 		return nil
 	})
 	if err == nil {
@@ -129,7 +140,7 @@ type answer struct {
 func (s *Service) askMembers(ctx context.Context, cluster *catalog.Cluster, req request) []answer {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	text, _ := json.Marshal(req) // it has only a number and a boolean
+	text, _ := json.Marshal(req) // it has only numbers and booleans
 	members := cluster.Members()
 	answers := make([]answer, len(members))
 	var calls sync.WaitGroup

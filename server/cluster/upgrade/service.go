@@ -22,6 +22,8 @@ type request struct {
 	Require int `json:"require,omitempty"`
 	// Refresh makes the node load the latest cluster record first.
 	Refresh bool `json:"refresh,omitempty"`
+	// Barrier asks for the progress of the node's replicas. It needs format.UpgradeBarrier.
+	Barrier *barrierRequest `json:"barrier,omitempty"`
 }
 
 // reply describes the binary and the data directory of a node.
@@ -29,6 +31,8 @@ type reply struct {
 	MinVersion int    `json:"min_version"`
 	MaxVersion int    `json:"max_version"`
 	DataDirID  string `json:"data_dir_id"`
+	// Barrier answers request.Barrier.
+	Barrier barrierReply `json:"barrier,omitzero"`
 }
 
 func (r reply) supported() format.Range { return format.Range{Min: r.MinVersion, Max: r.MaxVersion} }
@@ -57,6 +61,7 @@ type Config struct {
 	RequireVersion func(version int) error
 	Record         Record
 	Transport      Transport
+	Replicas       Replicas
 	Logger         *slog.Logger
 	// CrashPoints is nil except in tests.
 	CrashPoints crashpoint.Hook
@@ -84,10 +89,14 @@ func (s *Service) handle(ctx context.Context, _ object.NodeID, b []byte) ([]byte
 	if err == nil && s.cfg.Supported.Contains(req.Require) {
 		err = s.require(req.Require)
 	}
+	r := reply{MinVersion: s.cfg.Supported.Min, MaxVersion: s.cfg.Supported.Max, DataDirID: s.cfg.DataDirID}
+	if err == nil && req.Barrier != nil {
+		r.Barrier, err = s.handleBarrier(ctx, req.Barrier)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(reply{MinVersion: s.cfg.Supported.Min, MaxVersion: s.cfg.Supported.Max, DataDirID: s.cfg.DataDirID})
+	return json.Marshal(r)
 }
 
 func (s *Service) require(version int) error {
