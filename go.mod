@@ -5,7 +5,6 @@ go 1.26.8
 require (
 	filippo.io/age v1.3.1
 	github.com/anishathalye/porcupine v1.3.0
-	github.com/blevesearch/bleve/v2 v2.4.4
 	github.com/blevesearch/snowballstem v0.9.0
 	github.com/cespare/xxhash/v2 v2.3.0
 	github.com/chromedp/cdproto v0.161.4
@@ -19,7 +18,6 @@ require (
 	github.com/jackc/pgproto3/v2 v2.3.3
 	github.com/jackc/pgx/v5 v5.12.0
 	github.com/klauspost/compress v1.20.2
-	github.com/kljensen/snowball v0.10.0
 	github.com/lib/pq v1.12.3
 	github.com/prometheus/client_golang v1.24.1
 	github.com/spf13/cobra v1.10.2
@@ -33,17 +31,7 @@ require (
 	vitess.io/vitess v0.24.3
 )
 
-require (
-	filippo.io/hpke v0.4.0 // indirect
-	github.com/blevesearch/bleve_index_api v1.1.12 // indirect
-	github.com/blevesearch/geo v0.1.20 // indirect
-	github.com/blevesearch/segment v0.9.1 // indirect
-	github.com/blevesearch/upsidedown_store_api v1.0.2 // indirect
-	github.com/golang/geo v0.0.0-20210211234256-740aa86cb551 // indirect
-	github.com/json-iterator/go v1.1.12 // indirect
-	github.com/modern-go/concurrent v0.0.0-20180306012644-bacd9c7ef1dd // indirect
-	github.com/modern-go/reflect2 v1.0.3-0.20250322232337-35a7c28c31ee // indirect
-)
+require filippo.io/hpke v0.4.0 // indirect
 
 require (
 	github.com/dustin/go-humanize v1.0.1 // indirect

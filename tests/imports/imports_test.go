@@ -22,8 +22,6 @@ var owners = map[string][]string{
 	"github.com/minio/minio-go/v7":        {"internal/backup/s3"},
 	"vitess.io/vitess":                    {"planner/syntax/dialect/vitess"},
 	"github.com/blevesearch/snowballstem": {"internal/sql/textsearch/analyzer"},
-	"github.com/blevesearch/bleve/v2":     {"internal/sql/textsearch/analyzer"},
-	"github.com/kljensen/snowball":        {"internal/sql/textsearch/analyzer"},
 	"github.com/spf13/viper":              {"configs"},
 	"github.com/spf13/pflag":              {"configs", "server/ssmr-server"},
 	"github.com/spf13/cobra":              {"server/ssmr-server"},

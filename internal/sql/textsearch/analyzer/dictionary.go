@@ -30,8 +30,8 @@ import (
 // Dictionary reduces words to lexemes.
 type Dictionary struct {
 	textsearch.Language
-	stem       func(*snowballstem.Env) bool // nil for the simple dictionary
-	isStopWord func(string) bool            // nil if the language has no stop words
+	stem      func(*snowballstem.Env) bool // nil for the simple dictionary
+	stopWords map[string]bool
 }
 
 // dictionaries returns the dictionaries by the name of their language.
@@ -56,9 +56,9 @@ var dictionaries = sync.OnceValue(func() map[string]*Dictionary {
 		"tamil":      tamil.Stem,
 		"turkish":    turkish.Stem,
 	}
-	all, stopWords := map[string]*Dictionary{}, stopWordTests()
+	all := map[string]*Dictionary{}
 	for _, l := range textsearch.Languages() {
-		all[l.Name] = &Dictionary{Language: l, stem: stemmers[l.Name], isStopWord: stopWords[l.Name]}
+		all[l.Name] = &Dictionary{Language: l, stem: stemmers[l.Name], stopWords: stopWordsOf(l.Name)}
 	}
 	return all
 })
@@ -74,7 +74,7 @@ func DictionaryByOID(oid uint32) *Dictionary {
 }
 
 // HasStopWords reports whether the dictionary drops any words.
-func (d *Dictionary) HasStopWords() bool { return d.isStopWord != nil }
+func (d *Dictionary) HasStopWords() bool { return len(d.stopWords) > 0 }
 
 // maxStemmedBytes is the length above which a word is only converted to lower case.
 const maxStemmedBytes = 1000
@@ -88,7 +88,7 @@ func (d *Dictionary) Lexize(b textsearch.Budget, word string) (string, error) {
 	switch {
 	case d.stem == nil || len(word) > maxStemmedBytes || word == "":
 		return lower, nil
-	case d.HasStopWords() && d.isStopWord(lower):
+	case d.stopWords[lower]:
 		return "", nil
 	}
 	env := snowballstem.NewEnv(lower)

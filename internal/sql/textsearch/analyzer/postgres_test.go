@@ -261,7 +261,7 @@ func stemming(g generator, l textsearch.Language) comparison {
 			for {
 				word := g.join(3, func() string { return g.pick(words...) })
 				// The Turkish stop words are known to differ.
-				if l.Name != "turkish" || DictionaryByOID(l.DictionaryOID).isStopWord(word) == slices.Contains(stopWords, word) {
+				if l.Name != "turkish" || DictionaryByOID(l.DictionaryOID).stopWords[word] == slices.Contains(stopWords, word) {
 					return []string{word}
 				}
 			}

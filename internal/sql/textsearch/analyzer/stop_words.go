@@ -1,55 +1,22 @@
 package analyzer
 
 import (
+	"embed"
 	"strings"
-
-	"github.com/blevesearch/bleve/v2/analysis/lang/da"
-	"github.com/blevesearch/bleve/v2/analysis/lang/de"
-	"github.com/blevesearch/bleve/v2/analysis/lang/fi"
-	"github.com/blevesearch/bleve/v2/analysis/lang/it"
-	"github.com/blevesearch/bleve/v2/analysis/lang/nl"
-	"github.com/blevesearch/bleve/v2/analysis/lang/no"
-	"github.com/blevesearch/bleve/v2/analysis/lang/pt"
-	"github.com/blevesearch/bleve/v2/analysis/lang/tr"
-	"github.com/kljensen/snowball/english"
-	"github.com/kljensen/snowball/french"
-	"github.com/kljensen/snowball/hungarian"
-	"github.com/kljensen/snowball/russian"
-	"github.com/kljensen/snowball/spanish"
-	"github.com/kljensen/snowball/swedish"
 )
 
-// stopWordTests returns a function that recognizes stop words, for each language that has them. Each list comes from
-// the module whose list equals PostgreSQL's. Neither module has PostgreSQL's Turkish list.
-func stopWordTests() map[string]func(word string) bool {
-	return map[string]func(string) bool{
-		"danish":     inList(da.DanishStopWords),
-		"dutch":      inList(nl.DutchStopWords),
-		"english":    english.IsStopWord,
-		"finnish":    inList(fi.FinnishStopWords),
-		"french":     french.IsStopWord,
-		"german":     inList(de.GermanStopWords),
-		"hungarian":  hungarian.IsStopWord,
-		"italian":    inList(it.ItalianStopWords),
-		"norwegian":  inList(no.NorwegianStopWords),
-		"portuguese": inList(pt.PortugueseStopWords),
-		"russian":    russian.IsStopWord,
-		"spanish":    spanish.IsStopWord,
-		"swedish":    swedish.IsStopWord,
-		"turkish":    inList(tr.TurkishStopWords),
-	}
-}
+// stopWordFiles has the stop words of each language that has any, separated by white space. They equal PostgreSQL's, except for
+// the Turkish ones. Stored vectors and indexes depend on them, so they must not change. THIRD_PARTY_NOTICES has their sources.
+//
+//go:embed stopwords
+var stopWordFiles embed.FS
 
-// inList returns a membership test for a list of words, in which | and # start comments.
-func inList(list []byte) func(word string) bool {
+// stopWordsOf returns the stop words of a language.
+func stopWordsOf(language string) map[string]bool {
+	list, _ := stopWordFiles.ReadFile("stopwords/" + language) // some languages have none
 	words := map[string]bool{}
-	for line := range strings.Lines(string(list)) {
-		if comment := strings.IndexAny(line, "|#"); comment >= 0 {
-			line = line[:comment]
-		}
-		for word := range strings.FieldsSeq(line) {
-			words[word] = true
-		}
+	for word := range strings.FieldsSeq(string(list)) {
+		words[word] = true
 	}
-	return func(word string) bool { return words[word] }
+	return words
 }
