@@ -3,6 +3,7 @@
 FROM docker.io/library/golang:1.26-bookworm AS build
 WORKDIR /src
 COPY go.mod go.sum ./
+COPY plugins/placement/go.mod plugins/placement/
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -ldflags=-w -o /ssmr-server ./server/ssmr-server

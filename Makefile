@@ -40,14 +40,17 @@ build:
 lint:
 	@files=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$files" ]; then echo "not formatted:"; echo "$$files"; exit 1; fi
 	$(GO) mod tidy -diff
+	$(GO) mod tidy -C plugins/placement -diff
 	.ci/install linters
 	. .ci/env && actionlint
 	. .ci/env && golangci-lint run
+	. .ci/env && cd plugins/placement && golangci-lint run
 	. .ci/env && golangci-lint run --build-tags fault,planted ./internal/storage ./internal/testhooks/... ./tests/fault
 
-# The README's test command, "go test ./...". It needs only Go.
+# The README's test command, "go test ./...". It needs only Go. The plugin SDK is a module of its own.
 test:
 	$(RUN)
+	$(GO) test -C plugins/placement ./...
 
 # The tests that need the fault injection hooks in their own process. A test of package partitions must find the planted
 # bug split-retry.

@@ -23,6 +23,7 @@ require (
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.1.0
 	github.com/spf13/viper v1.21.0
+	github.com/ssmr/ssmr/plugins/placement v0.0.0
 	github.com/x448/float16 v0.8.4
 	github.com/xdg-go/scram v1.4.1
 	go.yaml.in/yaml/v3 v3.0.5
@@ -110,3 +111,6 @@ require (
 	google.golang.org/grpc v1.83.1
 	google.golang.org/protobuf v1.36.12
 )
+
+// The plugin SDK is a module of its own, so that a plugin does not inherit the dependencies of the server.
+replace github.com/ssmr/ssmr/plugins/placement => ./plugins/placement

@@ -7,7 +7,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -26,27 +25,13 @@ func run(t *testing.T, dir, name string, args ...string) {
 	}
 }
 
-// requiredModules returns the versions in ssmr's go.mod, because the binary of this test does not record its modules.
-func requiredModules(t *testing.T) map[string]string {
-	t.Helper()
-	text, err := os.ReadFile("../../go.mod")
-	if err != nil {
-		t.Fatal(err)
-	}
-	versions := make(map[string]string)
-	for _, m := range regexp.MustCompile(`(?m)^\t(\S+) (v\S+)`).FindAllStringSubmatch(string(text), -1) {
-		versions[m[1]] = m[2]
-	}
-	return versions
-}
-
 // TestGeneratedPolicyWorks checks that the generated module builds, passes its tests, is formatted, and works as a policy.
 func TestGeneratedPolicyWorks(t *testing.T) {
 	hosttest.FetchModuleGraph(t)
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GOSUMDB", "off")
 	dir := filepath.Join(t.TempDir(), "My-Shop-policy")
-	result, err := Write(context.Background(), Config{Dir: dir, versions: requiredModules(t)})
+	result, err := Write(context.Background(), Config{Dir: dir})
 	if err != nil {
 		t.Fatal(err)
 	}

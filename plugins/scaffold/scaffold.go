@@ -17,6 +17,7 @@ import (
 	"text/template"
 
 	"github.com/ssmr/ssmr/plugins/builtin"
+	"github.com/ssmr/ssmr/plugins/placement"
 )
 
 // Config describes the module to generate.
@@ -29,8 +30,6 @@ type Config struct {
 	Module string
 	// Source selects how the module obtains the SDK. Default: a copy of the SDK.
 	Source Source
-
-	versions map[string]string // of the SDK's dependencies, by module path; the default is those of the running binary
 }
 
 // Result describes the generated module.
@@ -89,9 +88,6 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Source == (Source{}) {
 		c.Source.Go = strings.TrimPrefix(runtime.Version(), "go")
 	}
-	if c.versions == nil {
-		c.versions = linkedModules()
-	}
 	return c, nil
 }
 
@@ -112,9 +108,11 @@ func Write(ctx context.Context, cfg Config) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	files["go.sum"] = checkoutSums() // the go command fetches the checksums that are missing
+	if files["go.sum"], err = placement.Source.ReadFile("go.sum"); err != nil {
+		return nil, err
+	}
 	if cfg.Source.Checkout == "" {
-		sdk, err := copySDK(cfg.Source.Go, cfg.versions)
+		sdk, err := copySDK()
 		if err != nil {
 			return nil, err
 		}

@@ -40,7 +40,7 @@ func TestCheckout(t *testing.T) {
 		t.Fatal(err)
 	}
 	files, err := render(&Result{Name: "shop", Program: "shop-policy", Module: "example.com/shop", Source: s})
-	if err != nil || !strings.Contains(string(files["go.mod"]), "replace github.com/ssmr/ssmr => \""+s.Checkout) {
+	if err != nil || !strings.Contains(string(files["go.mod"]), "replace github.com/ssmr/ssmr/plugins/placement => \""+s.Checkout) {
 		t.Errorf("%s\n%v", files["go.mod"], err)
 	}
 	if _, err := Checkout(t.TempDir()); !errors.Is(err, os.ErrNotExist) {

@@ -32,7 +32,7 @@ func captures(pattern, text string) (list []string) {
 
 func TestNoticesListLinkedModules(t *testing.T) {
 	read(t, root+"go.mod") // so that a change of the file invalidates the cached result
-	cmd := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}{{end}}{{end}}", root+"server/ssmr-server")
+	cmd := exec.Command("go", "list", "-deps", "-f", "{{with .Module}}{{if not (or .Main .Replace)}}{{.Path}} {{.Version}}{{end}}{{end}}", root+"server/ssmr-server")
 	cmd.Env, cmd.Stderr = append(os.Environ(), "GOOS=linux", "CGO_ENABLED=1"), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

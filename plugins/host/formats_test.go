@@ -1,4 +1,4 @@
-package placement
+package host
 
 import (
 	"fmt"
@@ -10,14 +10,15 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/ssmr/ssmr/internal/format/formattest"
+	"github.com/ssmr/ssmr/plugins/placement"
 	"github.com/ssmr/ssmr/plugins/placement/placementpb"
 )
 
 // protocolLines describes everything that a built plugin depends on, one line for each element.
 func protocolLines() []string {
 	lines := []string{
-		fmt.Sprintf("handshake %d %s=%s", Handshake.ProtocolVersion, Handshake.MagicCookieKey, Handshake.MagicCookieValue),
-		"plugin " + ServiceName,
+		fmt.Sprintf("handshake %d %s=%s", placement.Handshake.ProtocolVersion, placement.Handshake.MagicCookieKey, placement.Handshake.MagicCookieValue),
+		"plugin " + placement.ServiceName,
 	}
 	file := placementpb.File_placement_proto
 	for i := range file.Services().Len() {
