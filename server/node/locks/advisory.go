@@ -66,7 +66,8 @@ type Service struct {
 // New starts the advisory lock service.
 func New(cfg Config) (_ *Service, err error) {
 	s := &Service{cfg: cfg}
-	s.grantor = grantor{started: time.Now(), renewed: make(map[object.NodeID]time.Time), ignored: make(map[object.NodeID]bool)}
+	s.grantor = grantor{started: time.Now(), renewed: make(map[object.NodeID]time.Time), ignored: make(map[object.NodeID]int64)}
+	s.lease.marks = make(map[object.NodeID]int64)
 	s.Advisory, err = advisory.New(advisory.Config{
 		Transport: cfg.Peers.Transport, Incarnation: cfg.Incarnation, Nodes: s.lockHolders,
 		Leads: func() (uint64, bool) {

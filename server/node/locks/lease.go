@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
@@ -46,8 +47,8 @@ type leaseResponse struct {
 	Voters  []object.NodeID    `json:"voters"`
 	Granted bool               `json:"granted,omitempty"`
 	Claims  []tablelocks.Claim `json:"claims,omitempty"`
-	// Ignored means that a claim may have ignored the caller since it last had a lease.
-	Ignored bool `json:"ignored,omitempty"`
+	// Mark changes whenever the grantor lets a claim ignore the caller, and when the grantor restarts and so forgets that.
+	Mark int64 `json:"mark,omitempty"`
 	// Leased lists those of the silent nodes that may still rely on this grantor.
 	Leased []object.NodeID `json:"leased,omitempty"`
 }
@@ -57,7 +58,7 @@ type grantor struct {
 	started time.Time // an earlier process may have granted any lease until then
 	mu      sync.Mutex
 	renewed map[object.NodeID]time.Time
-	ignored map[object.NodeID]bool // see leaseResponse.Ignored
+	ignored map[object.NodeID]int64 // how often a claim was allowed to ignore each node
 }
 
 func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseResponse, _ error) {
@@ -68,25 +69,21 @@ func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseRespon
 			}
 		}
 	}
-	// One mutex orders renewals and questions about silent nodes. Either the claim finds the node leased, or the renewal finds it
-	// ignored.
+	// One mutex orders renewals and questions about silent nodes. Either the claim finds the node leased, or the renewal finds a
+	// new mark.
 	s.grantor.mu.Lock()
 	// No claim reaches a node that accepts no connections. With a lease, it would block all claims until it was repaired.
 	if a.Granted = req.Renew != "" && s.cfg.Answers(req.Renew); a.Granted {
 		s.grantor.renewed[req.Renew] = time.Now()
 	}
-	// The flag outlives the answer that reports it, because that answer may be lost. It is cleared by the next renewal of a lease
-	// that the node already holds.
-	if !req.WantsClaims {
-		delete(s.grantor.ignored, req.Renew)
-	}
-	a.Ignored = s.grantor.ignored[req.Renew]
+	// The caller compares marks. A flag would have to be cleared by a later renewal, and a delayed one could clear it too early.
+	a.Mark = s.grantor.started.UnixNano() + s.grantor.ignored[req.Renew]
 	for _, node := range req.Silent {
 		// Renewals are not stored. After a restart, this grantor assumes that it has renewed every lease just before it crashed.
 		if min(time.Since(s.grantor.started), time.Since(s.grantor.renewed[node])) < tablelocks.SilenceLimit {
 			a.Leased = append(a.Leased, node)
 		} else {
-			s.grantor.ignored[node] = true
+			s.grantor.ignored[node]++
 		}
 	}
 	s.grantor.mu.Unlock()
@@ -98,12 +95,13 @@ func (s *Service) serveLease(_ context.Context, req leaseRequest) (a leaseRespon
 }
 
 // askGrantors sends req to the grantors that are not in except. It returns as soon as a majority has given answers that count, or
-// when no more can arrive.
-func (s *Service) askGrantors(ctx context.Context, req leaseRequest, except []object.NodeID, counts func(leaseResponse) bool) (answers []leaseResponse, majority bool) {
+// when no more can arrive. counts is called concurrently for each answer, even after askGrantors has returned.
+func (s *Service) askGrantors(ctx context.Context, req leaseRequest, except []object.NodeID, counts func(object.NodeID, leaseResponse) bool) (answers []leaseResponse, majority bool) {
 	type reply struct {
 		from object.NodeID
 		leaseResponse
-		err error
+		counts bool
+		err    error
 	}
 	group := s.cfg.Peers.Members.Record().RaftGroup(object.OracleRaftGroup)
 	if group == nil {
@@ -116,7 +114,7 @@ func (s *Service) askGrantors(ctx context.Context, req leaseRequest, except []ob
 			ctx, cancel := context.WithTimeout(ctx, rpc.QueryTimeout+2*s.cfg.Peers.Transport.RoundTrip(node))
 			defer cancel()
 			a, err := rpc.Call[leaseResponse](ctx, s.cfg.Peers, node, rpc.MethodLockLease, req)
-			replies <- reply{node, a, err}
+			replies <- reply{node, a, err == nil && counts(node, a), err}
 		}()
 	}
 	counted := make(map[object.NodeID]bool)
@@ -127,7 +125,7 @@ func (s *Service) askGrantors(ctx context.Context, req leaseRequest, except []ob
 	}
 	for range nodes {
 		if r := <-replies; r.err == nil {
-			answers, counted[r.from] = append(answers, r.leaseResponse), counts(r.leaseResponse)
+			answers, counted[r.from] = append(answers, r.leaseResponse), r.counts
 		}
 		if slices.ContainsFunc(answers, hasMajority) {
 			return answers, true
@@ -143,7 +141,7 @@ func (s *Service) mayHoldLocks(ctx context.Context, silent []object.NodeID) []ob
 	}
 	// A grantor that has missed the claim is not asked, because a node that renews with it would not learn of the claim. Without
 	// a majority, every silent node may still have a lease.
-	answers, majority := s.askGrantors(ctx, leaseRequest{Silent: silent}, silent, func(leaseResponse) bool { return true })
+	answers, majority := s.askGrantors(ctx, leaseRequest{Silent: silent}, silent, func(object.NodeID, leaseResponse) bool { return true })
 	return slices.DeleteFunc(silent, func(node object.NodeID) bool {
 		return majority && !slices.ContainsFunc(answers, func(a leaseResponse) bool { return slices.Contains(a.Leased, node) })
 	})
@@ -162,6 +160,8 @@ type lease struct {
 	until     time.Time  // zero without a lease
 	lapses    uint64
 	attempted time.Time // when the latest finished renewal was sent; it changes only under renewing
+	// marks has the latest leaseResponse.Mark of each grantor from before the lease lapsed.
+	marks map[object.NodeID]int64
 }
 
 // state notices a lapse. needsRenewal is true if the node has not even tried to renew, as after a pause of the process.
@@ -180,6 +180,19 @@ func (l *lease) expire(now time.Time) {
 		l.until = time.Time{}
 		l.lapses++
 	}
+}
+
+// noteMark reports whether a grantor may have let a claim ignore this node since its lease lapsed. lapses and held are the state
+// of the lease when the request was sent.
+func (l *lease) noteMark(grantor object.NodeID, mark int64, lapses uint64, held bool) (ignored bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.expire(time.Now())
+	// No claim ignores a node that has a lease. A new process copies the claims before its first lock.
+	if l.lapses == lapses && (held || lapses == 0) {
+		l.marks[grantor] = mark
+	}
+	return l.marks[grantor] != mark
 }
 
 // RenewLease keeps this node's lease until ctx ends. ServeTables must have been called.
@@ -202,9 +215,15 @@ func (s *Service) renew(ctx context.Context) {
 	before, held, _ := l.state()
 	var answers []leaseResponse
 	var granted bool
+	var ignored atomic.Bool
 	if s.usesLeases() {
 		req := leaseRequest{Renew: s.cfg.Peers.Self(), WantsClaims: !held}
-		answers, granted = s.askGrantors(ctx, req, nil, func(a leaseResponse) bool { return a.Granted })
+		answers, granted = s.askGrantors(ctx, req, nil, func(grantor object.NodeID, a leaseResponse) bool {
+			if l.noteMark(grantor, a.Mark, before, held) {
+				ignored.Store(true)
+			}
+			return a.Granted
+		})
 	}
 	// The claims are copied before the lease is set. Otherwise a transaction could take a conflicting lock under a valid lease,
 	// and its commit would not ask the grantors.
@@ -222,9 +241,8 @@ func (s *Service) renew(ctx context.Context) {
 	if granted && l.lapses == before {
 		l.until = sent.Add(tablelocks.NodeLease)
 	}
-	// The number changes after the claims are copied, so a lock under the new number has been checked against them. A new process
-	// copies them before its first lock.
-	if before > 0 && slices.ContainsFunc(answers, func(a leaseResponse) bool { return a.Ignored }) {
+	// The number changes after the claims are copied, so a lock under the new number has been checked against them.
+	if ignored.Load() {
 		l.lapses++
 	}
 }

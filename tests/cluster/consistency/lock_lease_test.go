@@ -316,3 +316,36 @@ func testLockAfterLapse(t *testing.T, lock string, delay time.Duration) {
 		time.Sleep(10 * time.Second)
 	}
 }
+
+// A grantor that restarts forgets that it has let a claim ignore a node. That node may get its next lease without the other grantor.
+func TestLockAfterLapseIsVerifiedByRestartedGrantor(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3, "--cluster-leadership", "stay")
+		c.Settle()
+		leader := c.Leader(1)
+		away, grantor, rival := c.Others(leader)[0], c.Others(leader)[1], harness.Connect(t, leader)
+		harness.MustExec(t, rival, "CREATE TABLE guard (id int PRIMARY KEY); CREATE TABLE log (n int)")
+		holder := harness.Connect(t, away)
+		const lock = "BEGIN; LOCK TABLE guard IN ROW EXCLUSIVE MODE"
+		harness.MustExec(t, holder, lock+"; INSERT INTO log VALUES (0); COMMIT")
+
+		c.Network.Split(away.Name)
+		time.Sleep(4100 * time.Millisecond) // the lease has lapsed, but the node still accepts statements
+		harness.MustExec(t, holder, lock)
+		harness.MustExec(t, rival, "BEGIN; LOCK TABLE guard")
+		grantor.Kill()
+		grantor.Start()
+		grantor.WaitReady(time.Minute)
+		c.Network.Heal(true)
+		c.Network.Slow(leader.Name, away.Name, 3*time.Second)
+		time.Sleep(10 * time.Second)
+		c.Network.Heal(false)
+		time.Sleep(5 * time.Second)
+
+		if _, err := holder.Exec(t.Context(), "INSERT INTO log VALUES (1); COMMIT"); harness.SQLState(err) != "40001" {
+			t.Errorf("the second holder gets %v, want 40001", err)
+		}
+		harness.MustExec(t, holder, "ROLLBACK")
+		harness.MustExec(t, rival, "ROLLBACK")
+	})
+}
