@@ -67,7 +67,7 @@ func TestFormats(t *testing.T) {
 		id.ResetChangeLog = false
 		c.SlotRequest, c.Weights, c.DatabasePins, c.RaftGroups[0].LeaderPinned = nil, catalog.Weights{}, nil, false
 		c.Settings.RaftGroups, c.Settings.SplitSize, c.Settings.SplitLoad, c.Settings.NoAutoSpread = 0, 0, 0, false
-		c.GroupPins, c.Dedicated, c.Settings.NoAutoBalance = nil, nil, false
+		c.GroupPins, c.Dedicated, c.Settings.NoAutoBalance, c.OldEntries = nil, nil, false, false
 	}).ComputeChecksum()
 	g.Lines("checksum of ssmr.json", fmt.Sprint(sum, err))
 	formattest.JSON[[]history.Position](g, "earlier starts")
