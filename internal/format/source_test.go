@@ -145,9 +145,12 @@ func TestListsOfConstantsAreComplete(t *testing.T) {
 					switch value := element.(*ast.KeyValueExpr).Value.(type) {
 					case *ast.Ident:
 						listed[constant{filepath.Dir(path), value.Name}] = true
-					case *ast.SelectorExpr: // a constant of a subpackage
-						if pkg, ok := value.X.(*ast.Ident); ok {
-							listed[constant{filepath.Join(filepath.Dir(path), pkg.Name), value.Sel.Name}] = true
+					case *ast.SelectorExpr: // a constant of another package
+						for _, spec := range file.Imports {
+							dir := strings.TrimPrefix(strings.Trim(spec.Path.Value, `"`), "github.com/ssmr/ssmr/")
+							if pkg, ok := value.X.(*ast.Ident); ok && pkg.Name == filepath.Base(dir) {
+								listed[constant{dir, value.Sel.Name}] = true
+							}
 						}
 					}
 				}
