@@ -7,7 +7,7 @@
 //	})
 //	server, err := pgwire.New(pgwire.Config{}, backend)
 //
-// A statement passes through the packages dialect (text to syntax tree), bind (syntax tree to plan) and execute
+// A statement passes through the packages dialect (text to syntax tree), dml or define (syntax tree to plan) and execute
 // (plan to rows).
 //
 // All sessions of a node share a plancache.Cache for SELECT, INSERT, UPDATE, DELETE and MOVE. The cache key is the
