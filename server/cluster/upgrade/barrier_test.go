@@ -54,7 +54,7 @@ func TestBarrier(t *testing.T) {
 				follower.applied.Store(10)
 
 				obstruct(leader, follower, true)
-				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				_, _, err := c.running["a"].Finalize(ctx)
 				if e := pgerror.As(err); e == nil || e.Code != pgerror.StatementCompletionUnknown || c.record.Version != version || !c.record.OldEntries {
