@@ -24,6 +24,6 @@
 //
 // # Adding a statement
 //
-// Parse it in planner/syntax/dialect, bind it in the package of its object, and add its case to define.go. An action of ALTER TABLE
-// has its case in tables.Alterer.applyAction instead. Add a script to testdata, which shows the changes to the catalog.
+// Parse it in planner/syntax/dialect, bind it in the package of its object, and add its case to define.go. Add a script to testdata.
+// "go test -rewrite" fills in its changes to the catalog. Package tables says how to add an action of ALTER TABLE.
 package define
