@@ -24,4 +24,6 @@ var plantedBugs = []plantedBug{
 	{planted.UnlockedCopy, "reference", "none", nil},
 	{planted.NoDedup, "register,counter", "kill,pause,netsplit", nil},
 	{planted.PhantomReplica, "register,bank", "none", []string{"-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3"}},
+	{planted.LostRewrite, "counter,bank", "none", []string{"-scale", "partitions=12"}},
+	{planted.StaleLayout, "set,bank", "none", []string{"-scale", "partitions=12"}},
 }
