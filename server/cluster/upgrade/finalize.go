@@ -53,14 +53,14 @@ func (s *Service) RaiseTo(ctx context.Context, version int) error {
 		if current := s.cfg.Record.Catalog().Cluster.Version; current == 0 || current >= version {
 			return nil
 		}
-		_, _, err := s.finalize(ctx, version)
+		_, to, err := s.finalize(ctx, version)
 		if err != nil && ctx.Err() == nil {
 			if reason := cmp.Or(pgerror.From(err).Detail, err.Error()); reason != logged {
 				s.cfg.Logger.Warn("waiting for all nodes, to raise the format version of the cluster", "version", version, "reason", reason)
 				logged = reason
 			}
 		}
-		if err != nil && !backoff.Sleep(ctx, time.Second) {
+		if to < version && !backoff.Sleep(ctx, time.Second) {
 			return context.Cause(ctx)
 		}
 	}
