@@ -34,7 +34,8 @@ var onlyValue = regexp.MustCompile(`Name: "(\w+)".*onlyValue:`)
 func TestIgnoredSettingsAreListed(t *testing.T) {
 	constants, used := parse(t, "planner/session/settings/*.go", "planner/plans/plan/*.go", "internal/catalog/*.go"), make(map[string]bool)
 	for _, e := range find[ast.Expr](parse(t, "planner/*.go", "planner/session/session*/*.go", "planner/session/txnblock/*.go", "planner/operations/publication/session.go",
-		"planner/semantics/bind/*.go", "internal/sql/expr/*.go", "internal/sql/expr/*/*.go").all()...) {
+		"planner/semantics/resolve/*.go", "planner/semantics/bind/*.go", "planner/semantics/dml/*.go",
+		"internal/sql/expr/*.go", "internal/sql/expr/*/*.go").all()...) {
 		used[constants.text(e)] = true
 	}
 	for _, match := range onlyValue.FindAllStringSubmatch(readFile(t, "planner/session/settings/setting.go"), -1) {
@@ -60,7 +61,7 @@ func TestIgnoredSettingsAreListed(t *testing.T) {
 }
 
 func TestIgnoredStorageParametersAreListed(t *testing.T) {
-	code, names := parse(t, "planner/semantics/define/*.go", "planner/syntax/dialect/*.go"), append(listed(t, "Ignored clauses"), "scope")
+	code, names := parse(t, "planner/semantics/define/tables/*.go", "planner/syntax/dialect/*.go"), append(listed(t, "Ignored clauses"), "scope")
 	for _, function := range []string{"isIgnoredStorageOption", "checkIndexOptions"} {
 		for _, e := range find[*ast.CaseClause](code[function][0])[0].List {
 			if name := code.text(e); !slices.Contains(names, name) {
