@@ -55,11 +55,13 @@ func wrapCursor(s *Store, it *meteredCursor, clock uint64, p *generationPrefix, 
 
 // iteratorBounds converts an iterator's bounds to full Pebble keys.
 func iteratorBounds(p *generationPrefix, part, lower, upper []byte) (from, to []byte) {
-	from = p.key(make([]byte, 0, maxKeyPrefixLen+len(part)+len(lower)), kindUser, part, lower)
+	size := maxKeyPrefixLen + len(part) + len(lower)
+	both := make([]byte, 0, size+maxKeyPrefixLen+len(part)+len(upper))
+	from = p.key(both[:0:size], kindUser, part, lower)
 	if upper == nil {
 		return from, p.end(kindUser, part)
 	}
-	return from, p.key(make([]byte, 0, maxKeyPrefixLen+len(part)+len(upper)), kindUser, part, upper)
+	return from, p.key(both[size:size], kindUser, part, upper)
 }
 
 // First moves to the first key.

@@ -42,13 +42,19 @@ func (s *Snapshot) shareWith(part *Space) (*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
+	s.ReuseIterators()
+	s.shared.users.Add(1)
+	s.space.store.handles.Add(1)
+	return &Snapshot{space: part, layout: s.layout, prefix: prefix, snap: s.snap, clock: s.clock, shared: s.shared}, nil
+}
+
+// ReuseIterators makes the snapshot keep a closed iterator for the next one. s must not have been read yet. See also
+// ReleaseIdleIterator.
+func (s *Snapshot) ReuseIterators() {
 	if s.shared == nil {
 		s.shared = &sharedSnapshot{snap: s.snap}
 		s.shared.users.Store(1)
 	}
-	s.shared.users.Add(1)
-	s.space.store.handles.Add(1)
-	return &Snapshot{space: part, layout: s.layout, prefix: prefix, snap: s.snap, clock: s.clock, shared: s.shared}, nil
 }
 
 func (h *sharedSnapshot) newIterator(s *Snapshot, lower, upper []byte) (*Iterator, error) {

@@ -54,6 +54,8 @@ type Index struct {
 	keys    []keyExpr
 	where   expr.Expr     // predicate of a partial index; nil for a full index
 	classes []terms.Class // for each key of an inverted index; otherwise nil
+	// AlwaysKnown is true if no row can have the entry Unknown, so that a lookup need not search for it.
+	AlwaysKnown bool
 }
 
 // keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
@@ -109,7 +111,20 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 	for _, c := range slices.Concat(n.reads(x), x.Include) {
 		n.Columns = n.Columns.With(c)
 	}
+	n.AlwaysKnown = !x.Inverted && n.where == nil && !slices.ContainsFunc(n.keys, keyExpr.mayFail) && !slices.ContainsFunc(t.Columns, mayBeUnreadable)
 	return n
+}
+
+// mayFail reports whether the key may be unknown for some row.
+func (k keyExpr) mayFail() bool {
+	_, plain := k.Expr.(*expr.Column)
+	return !plain || k.fold != nil || k.sortKey || !Exact(k.Type())
+}
+
+// mayBeUnreadable reports whether a column can have too many elements to be decoded while the log is applied. If any index reads
+// such a value, the row is unknown in all indexes, and stays so after that index has been dropped.
+func mayBeUnreadable(c catalog.Column) bool {
+	return c.Dropped || c.Type.Kind() == datum.KindArray || c.Type.Kind() == datum.KindRecord || c.Type.Kind() == datum.KindRange
 }
 
 // reads returns the columns from which the keys and the predicate are computed.

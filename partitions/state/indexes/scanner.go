@@ -58,17 +58,16 @@ type Scanner struct {
 // the read uses, and enables an index-only scan if the index covers them. If needed is nil, the objects are always
 // read.
 func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, needed datum.ColumnSet, bytes int) (*Scanner, error) {
-	built, found, err := s.Reader.Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, l.Index))
-	if err != nil || !found || built[0] != stored.IndexBuilt {
+	if built, err := isBuilt(s, t, l.Index); !built || err != nil {
 		return nil, err
 	}
-	size, _, err := (stored.Lookup{Store: s.Store}).Size(t.Desc.ID)
+	count, err := countObjects(s, t)
 	if err != nil {
 		return nil, err
 	}
 	f := &Scanner{
 		env: env, state: s, table: t, lookup: l, keyPrefix: stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, l.Index),
-		tableObjects: int(size.Objects), objectsLeft: min(int(size.Objects)/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
+		tableObjects: count, objectsLeft: min(count/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
 	}
 	if needed != nil {
 		f.keepsRows = needed.End() <= t.Columns
@@ -77,6 +76,24 @@ func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *comma
 		}
 	}
 	return f, nil
+}
+
+// isBuilt reports whether an index of t has all its entries in the state s.
+func isBuilt(s *objects.LayeredView, t *schema.Table, id object.OID) (bool, error) {
+	if s.MatchesSchema {
+		return t.Maintained(id) != nil && !slices.Contains(t.Unbuilt, id), nil
+	}
+	built, found, err := s.Reader.Get(nil, stored.AppendIndexKey(nil, stored.PrefixIndexes, t.Desc.ID, id))
+	return found && built[0] == stored.IndexBuilt, err
+}
+
+// countObjects returns the number of objects of t, which only decides whether an index pays off.
+func countObjects(s *objects.LayeredView, t *schema.Table) (int, error) {
+	if s.Sizes != nil {
+		return int(s.Sizes.ObjectCount(t.Desc.ID)), nil
+	}
+	size, _, err := (stored.Lookup{Store: s.Store}).Size(t.Desc.ID)
+	return int(size.Objects), err
 }
 
 // index returns the descriptor of the scanned index.
@@ -147,7 +164,7 @@ func (f *Scanner) collectMatches() (whole bool, err error) {
 		if err := f.env.Spend(compute.RowWork); err != nil {
 			return false, err
 		}
-		if lower, upper := f.keyBounds(f.lookup.Spans[i]); !partial && len(lower) == len(f.keyPrefix) && bytes.Equal(upper, stored.KeyEnd(f.keyPrefix)) {
+		if !partial && coversIndex(f.lookup.Spans[i]) {
 			return false, nil // the lookup matches every object
 		}
 	}
@@ -160,12 +177,11 @@ func (f *Scanner) collectMatches() (whole bool, err error) {
 	if len(spans) >= inject.Shrink(inject.RequestTargets, minMergedSpans, 3) {
 		spans, err = nil, f.scanMerged(spans, collect)
 	}
-	for i := 0; i <= len(spans) && whole && err == nil; i++ {
-		s := f.unknownKeySpan()
-		if i < len(spans) {
-			s = spans[i]
-		}
-		err = f.scanEntries(s, false, collect)
+	for i := 0; i < len(spans) && whole && err == nil; i++ {
+		err = f.scanEntries(spans[i], false, collect)
+	}
+	if whole && err == nil {
+		err = f.scanUnknown(collect)
 	}
 	return whole, err
 }
@@ -216,6 +232,14 @@ func (f *Scanner) scanMerged(spans []command.Span, each func(indexEntry, object.
 	return it.Err()
 }
 
+// scanUnknown is scanEntries for the entries whose keys could not be computed.
+func (f *Scanner) scanUnknown(each func(indexEntry, object.ID) (bool, error)) error {
+	if n := f.table.Maintained(f.lookup.Index); n != nil && n.AlwaysKnown {
+		return nil
+	}
+	return f.scanEntries(f.unknownKeySpan(), false, each)
+}
+
 // unknownKeySpan returns the span of the index entries whose keys could not be computed.
 func (f *Scanner) unknownKeySpan() command.Span {
 	table := object.TableID(f.lookup.Index)
@@ -233,13 +257,30 @@ func (f *Scanner) add(e indexEntry, id object.ID) bool {
 	return f.objectsLeft >= 0 && f.bytesLeft >= 0
 }
 
+// entryRange returns the keys of the stored entries in a span. end is empty if the range reaches the end of the index.
+func entryRange(s command.Span) (start, end string) {
+	start, end = index.Range(s.Start.Key(), s.End.Key())
+	if s.End.Table() != s.Start.Table() {
+		end = ""
+	}
+	return start, end
+}
+
+// coversIndex reports whether a span has all entries of its index.
+func coversIndex(s command.Span) bool {
+	start, end := entryRange(s)
+	return start == "" && end == ""
+}
+
 // keyBounds returns the store key range for a span of index entries.
 func (f *Scanner) keyBounds(s command.Span) (lower, upper []byte) {
-	start, end := index.Range(s.Start.Key(), s.End.Key())
-	if end == "" || s.End.Table() != s.Start.Table() {
-		return append(slices.Clip(f.keyPrefix), start...), stored.KeyEnd(f.keyPrefix)
+	start, end := entryRange(s)
+	both := make([]byte, 0, 2*len(f.keyPrefix)+len(start)+len(end))
+	lower = append(append(both, f.keyPrefix...), start...)
+	if end == "" {
+		return lower, stored.KeyEnd(f.keyPrefix)
 	}
-	return append(slices.Clip(f.keyPrefix), start...), append(slices.Clip(f.keyPrefix), end...)
+	return slices.Clip(lower), append(append(lower[len(lower):], f.keyPrefix...), end...)
 }
 
 // scanEntries passes the index entries in a span to the callback, forwards or backwards, until the callback returns

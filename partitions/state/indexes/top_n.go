@@ -212,7 +212,7 @@ func (f *Scanner) CollectTopN(n *TopN, filters bool, judge func(object.ID, objec
 	}
 	shared := n.unordered && !n.PerSpan                                                                 // the limit applies to all spans together
 	f.objectsLeft = max(f.objectsLeft, int(min(2*min(n.limit, maxMatches/2), int64(f.tableObjects/2)))) // they spare the read a sort
-	err = f.scanEntries(f.unknownKeySpan(), false, func(e indexEntry, id object.ID) (bool, error) {
+	err = f.scanUnknown(func(e indexEntry, id object.ID) (bool, error) {
 		c.full = !f.add(e, id)
 		return !c.full, nil
 	})

@@ -88,6 +88,10 @@ type LayeredView struct {
 	// Under layer is used only if it is found nowhere else. Within each slice, the first layer wins.
 	Over, Under []Layer
 	Hidden      HiddenSpans
+	// MatchesSchema means that the reader's schema is exactly that of the stored objects, and not a newer one.
+	MatchesSchema bool
+	// Sizes, if not nil, estimates the sizes of tables without a lookup. It is nil while the log is applied.
+	Sizes interface{ ObjectCount(object.TableID) int64 }
 	// If restrictMeter is set, iterators visit only the stored objects in matches, which is sorted by id.
 	restrictMeter datum.WorkMeter
 	matches       []IndexMatch

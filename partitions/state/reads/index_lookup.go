@@ -6,7 +6,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
@@ -131,11 +130,10 @@ func (q *Query) beyondScannedSpans(w *objects.Iterator) (bool, error) {
 	if q.looked == nil || !q.read.View.Track || q.visibleState.HasNoLayers() {
 		return false, nil
 	}
-	at := slices.IndexFunc(q.t.Indexes, func(n *index.Index) bool { return n.OID == q.read.Lookup.Index })
-	if at < 0 {
+	n := q.t.Maintained(q.read.Lookup.Index)
+	if n == nil {
 		return false, nil
 	}
-	n := q.t.Indexes[at]
 	if err := q.t.Decode(q.evaluator, w.Record, q.evaluator.Row, n.Columns, q.schema.Partition); err != nil {
 		return false, err
 	}

@@ -213,6 +213,9 @@ func (q *Query) Next(ctx context.Context) (*command.ReadChunk, error) {
 	if q.evaluator != nil {
 		q.evaluator.Suspend()
 	}
+	if q.snap != nil && q.pinned == nil && !q.done { // the client may not ask for the next chunk soon
+		q.snap.ReleaseIdleIterator()
+	}
 	if err == nil {
 		return q.withMatches(chunk), nil
 	}

@@ -28,6 +28,8 @@ type readView struct {
 	pinned    *PinnedState          // owner of snap; nil if the request has its own snapshot
 	metered   storage.MeteredReader // see meter
 
+	exactSchema bool // schema describes exactly the state of the request's own snapshot
+
 	space      *storage.Space // set only for an optimistic read, which has no snapshot
 	publishSeq uint64         // Partition.publishSeq when the optimistic read began
 	pointCount int            // number of objects that the optimistic read may look up
@@ -94,8 +96,11 @@ func (c *readView) pinState(space *storage.Space, points int) (err error) {
 	if c.snap, err = c.latest.snapshot(space); err != nil {
 		return err
 	}
+	c.snap.ReuseIterators()
 	// The snapshot contains everything that was published before it was taken.
 	c.schema, err = c.m.schemaOf(c.snap, c.latest.hidden)
+	// If no batch was committed or published meanwhile, the snapshot contains nothing else, and the schema is not newer.
+	c.exactSchema = seq%2 == 0 && c.m.publishSeq.Load() == seq
 	return err
 }
 
@@ -141,12 +146,14 @@ func (c *readView) visibleStateOf(v *command.StateView) (stored.VisibleState, er
 	switch {
 	case c.pinned != nil:
 		s, err := c.pinned.visibleState(v)
+		s.Sizes = c.m
 		return c.withCache(s, c.pinned.asOf), err
 	case c.space != nil:
 		store := objects.Store{Reader: c.space, Cache: &c.m.Cache, Lookups: &c.lookups}
 		return stored.VisibleState{LayeredView: objects.LayeredView{Store: store, Hidden: *c.latest.hidden}, PlacementGroups: c.schema.Members, Marked: &c.m.marked}, nil
 	case c.snap != nil:
 		s, err := c.latest.visibleState(c.snap)
+		s.MatchesSchema, s.Sizes = c.exactSchema, c.m
 		return c.withCache(s, c.latest.asOf), err
 	}
 	return stored.VisibleState{}, storage.ErrClosed

@@ -37,6 +37,16 @@ func (t *Table) MaintainIndex(id object.OID) bool {
 	return true
 }
 
+// Maintained returns the maintained local index with the given OID, or nil.
+func (t *Table) Maintained(id object.OID) *index.Index {
+	for _, n := range t.Indexes {
+		if n.OID == id {
+			return n
+		}
+	}
+	return nil
+}
+
 // indexesOf returns the number of maintained indexes that use a column.
 func (t *Table) indexesOf(column int) (n int) {
 	for _, x := range t.Indexes {
