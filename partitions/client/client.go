@@ -46,6 +46,7 @@ type Local interface {
 	Leads(object.PartitionID) bool
 	AdmitFollowerRead(object.PartitionID) (admitted, hasReplica bool)
 	ReadDirect(ctx context.Context, from object.NodeID, p object.PartitionID, d *command.DirectRead) bool
+	PinLocal(ctx context.Context, from object.NodeID, p object.PartitionID, following bool) command.LocalState
 	EvaluateDirect(context.Context, object.PartitionID, *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant)
 }
 

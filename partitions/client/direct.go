@@ -24,3 +24,13 @@ func (c *Client) EvaluateDirect(ctx context.Context, p object.PartitionID, e *co
 	}
 	return c.local.EvaluateDirect(ctx, p, e)
 }
+
+// PinLocal pins the latest state of partition p if this node has its leader or an up-to-date follower. If it returns nil, the caller
+// must use Read.
+func (c *Client) PinLocal(ctx context.Context, p object.PartitionID) command.LocalState {
+	leads := c.LeadsLocally(p)
+	if !leads && !c.FollowsLocally(p) {
+		return nil
+	}
+	return c.local.PinLocal(ctx, c.originOf(ctx), p, !leads)
+}

@@ -107,6 +107,9 @@ func (e *Execution) start(ctx context.Context) (err error) {
 	if done, err := e.writer.Scanner.TryDirect(ctx); done {
 		return err
 	}
+	if e.writer.Scanner.TryProgram(ctx) {
+		return nil
+	}
 	m := chooseMode(st.Plan, e.situation)
 	switch {
 	case m == ownReadCommittedTxn: // run calls start again, within that transaction

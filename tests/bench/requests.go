@@ -2,11 +2,11 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	_ "embed"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/ssmr/ssmr/tests/cluster/placement"
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
@@ -26,7 +27,8 @@ type request struct {
 	text     string // a pgbench script; empty for COPY, whose requests are rows
 	protocol string // as for pgbench -M
 	alone    bool   // a single client sends it
-	variant  bool   // it does not count toward the geometric mean
+	variant  bool   // it counts toward neither geometric mean
+	database string // one of the reference application's databases, or empty
 }
 
 const (
@@ -88,6 +90,33 @@ var requests = []request{
 	{name: "read-uuid", text: chooseCustomer + "SELECT * FROM customers WHERE id = " + customerID + ";\n", protocol: "prepared", variant: true},
 	{name: "read-unique", text: chooseCustomer + "SELECT * FROM customers WHERE email = 'customer' || :c;\n", protocol: "prepared", variant: true},
 	{name: "write-keys", text: invoiceScript, protocol: "prepared", variant: true},
+	{name: "orm-page", text: placement.PageScript, protocol: "prepared", variant: true, database: unplacedDatabase},
+	{name: "placed-page", text: placement.PageScript, protocol: "prepared", variant: true, database: placedDatabase},
+	{name: "orm-write", text: placement.TransactionScript, protocol: "prepared", variant: true, database: unplacedDatabase},
+	{name: "placed-write", text: placement.TransactionScript, protocol: "prepared", variant: true, database: placedDatabase},
+}
+
+// Both databases have the reference application. In ssmr, the tables of the second one are placed by tenant.
+const unplacedDatabase, placedDatabase = "unplaced", "placed"
+
+// isScan reports whether the request reads or writes a whole table.
+func (q request) isScan() bool { return q.alone || q.text == "" }
+
+// loadRequestTables creates the database of the given name, unless it is empty, and fills it.
+func loadRequestTables(r *reporter, s system, database string, isSSMR bool) {
+	script := requestTables
+	if database != "" {
+		connectTimed(r, s, queryTimeout)("CREATE DATABASE " + database)
+		s.database, script = database, placement.Schema
+	}
+	run := connectTimed(r, s, queryTimeout)
+	if database == placedDatabase && isSSMR {
+		script += "\n\n" + strings.ReplaceAll(placement.Statements, ";\n", ";\n\n")
+	}
+	for sql := range strings.SplitSeq(strings.TrimSpace(script), "\n\n") {
+		run(sql)
+	}
+	run("VACUUM ANALYZE")
 }
 
 // requestCost is the outcome of one or more rounds on one system.
@@ -120,28 +149,35 @@ func runRequests(r *reporter, o options) {
 		b.systems[0] = startPostgres(r, o)
 	}
 	b.systems[1] = startCluster(r, o, "")
-	for _, s := range b.systems {
-		run := connectTimed(r, s, queryTimeout)
-		for sql := range strings.SplitSeq(requestTables, "\n\n") {
-			run(sql)
+	selected := slices.DeleteFunc(slices.Clone(requests), func(q request) bool {
+		return !slices.ContainsFunc(strings.Split(o.variants, ","), func(part string) bool { return strings.Contains(q.name, part) })
+	})
+	for _, database := range []string{"", unplacedDatabase, placedDatabase} {
+		if slices.ContainsFunc(selected, func(q request) bool { return q.database == database }) {
+			loadRequestTables(r, b.systems[0], database, o.against != "")
+			loadRequestTables(r, b.systems[1], database, true)
 		}
-		run("VACUUM ANALYZE")
 	}
 	fmt.Printf("# servers of each system: %d; %d clients, %d alternating rounds of %s; a ratio above 1 is better for ssmr\n", o.nodes, o.clients[0], o.rounds, o.time)
 	base := b.systems[0].name
 	fmt.Printf("%-14s %14s %12s %7s %12s %14s %12s\n", "request", base+" µs", "ssmr µs", "ratio", "ratio range", base+" per s", "ssmr per s")
-	var logs, count float64
-	for _, q := range requests {
-		if !slices.ContainsFunc(strings.Split(o.variants, ","), func(part string) bool { return strings.Contains(q.name, part) }) {
-			continue
-		}
-		if ratio := b.compare(q); !q.variant {
-			logs += math.Log(ratio)
-			count++
+	var short, scans []float64
+	for _, q := range selected {
+		switch ratio := b.compare(q); {
+		case q.variant:
+		case q.isScan():
+			scans = append(scans, ratio)
+		default:
+			short = append(short, ratio)
 		}
 	}
-	if count > 0 {
-		fmt.Printf("geometric mean of %.0f requests: %.2f\n", count, math.Exp(logs/count))
+	printGeometricMean("short requests", short)
+	printGeometricMean("scans", scans)
+}
+
+func printGeometricMean(what string, ratios []float64) {
+	if len(ratios) > 0 {
+		fmt.Printf("geometric mean of %d %s: %.2f\n", len(ratios), what, geometricMean(ratios))
 	}
 }
 
@@ -170,7 +206,7 @@ func (b *requestBench) compare(q request) float64 {
 // round measures one round on the system with the given index.
 func (b *requestBench) round(q request, index int) (c requestCost) {
 	s, clients := b.systems[index], b.o.clients[0]
-	s.protocol = q.protocol
+	s.protocol, s.database = q.protocol, cmp.Or(q.database, s.database)
 	if q.alone {
 		clients = 1
 	}

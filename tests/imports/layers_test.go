@@ -39,7 +39,7 @@ var layers = map[string][][]string{
 	"planner/execute": {
 		{"interrupt", "grouphints", "traffic", "queue", "spilled", "delegation", "changelist"},
 		{"globalindex", "projection", "tablelocks", "operator", "recording", "trigger"},
-		{"rwset"},
+		{"rwset", "program"},
 		{"routing"},
 		{"txn", "move"},
 		{"stmt"},

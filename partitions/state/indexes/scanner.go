@@ -104,9 +104,9 @@ func (f *Scanner) index() *catalog.Index {
 
 // RestrictScan makes the iterators of s skip stored objects that the index lookup does not match. If l is nil or
 // using the index would not pay off, they skip nothing. needed is as for NewScanner.
-func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, p *compute.DecodedPushdownExpr, needed datum.ColumnSet, bytes int) error {
+func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, volatileFilter bool, needed datum.ColumnSet, bytes int) error {
 	s.ClearRestriction()
-	if l == nil || p.VolatileFilter {
+	if l == nil || volatileFilter {
 		return nil
 	}
 	var all []objects.IndexMatch

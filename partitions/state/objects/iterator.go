@@ -38,6 +38,8 @@ type Iterator struct {
 	// ID and Record describe the current object. They are valid until the next call of Next or Close.
 	ID     []byte
 	Record Record
+	// Borrowed is false if Record.Row stays valid for longer. It is meaningful only in a view without layers.
+	Borrowed bool
 }
 
 // Walk returns an iterator over the objects of a span, which must lie within one table.
@@ -81,6 +83,7 @@ func newSpanIterator(r storage.Reader, span command.Span) (*storage.Iterator, er
 
 // Next moves to the next object and reports whether there is one.
 func (w *Iterator) Next() (bool, error) {
+	w.Borrowed = false
 	if w.merging {
 		return w.nextMerged()
 	}
@@ -128,6 +131,7 @@ func (w *Iterator) decode() (err error) {
 		return w.it.Err()
 	}
 	w.Record, err = Decode(value)
+	w.Borrowed = true
 	return err
 }
 

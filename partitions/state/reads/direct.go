@@ -1,7 +1,6 @@
 package reads
 
 import (
-	"errors"
 	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -12,9 +11,6 @@ import (
 	"github.com/ssmr/ssmr/partitions/state/stored"
 )
 
-// ErrDeclined means that a command.DirectRead must be repeated as a Query.
-var ErrDeclined = errors.New("reads: the object cannot be read directly")
-
 // directRead is the state of ReadDirect.
 type directRead struct {
 	readView
@@ -23,7 +19,7 @@ type directRead struct {
 
 var directReadPool = sync.Pool{New: func() any { return new(directRead) }}
 
-// ReadDirect answers d. The caller must confirm its leadership afterwards. The error is ErrDeclined if a Query would be
+// ReadDirect answers d. The caller must confirm its leadership afterwards. The error is command.ErrDeclined if a Query would be
 // rejected or retried.
 func (m *Partition) ReadDirect(d *command.DirectRead) (err error) {
 	q := directReadPool.Get().(*directRead)
@@ -38,18 +34,18 @@ func (m *Partition) ReadDirect(d *command.DirectRead) (err error) {
 		return err
 	}
 	if q.rejection != nil {
-		return ErrDeclined
+		return command.ErrDeclined
 	}
 	t, rejection := q.schema.TableAtVersion(d.Table, d.Schema, catalog.ReadAccess)
 	if rejection != nil || t.Width != len(d.Row) {
-		return ErrDeclined
+		return command.ErrDeclined
 	}
 	r, err := q.find(t, d)
 	switch {
 	case err != nil:
 		return err
 	case q.torn():
-		return ErrDeclined
+		return command.ErrDeclined
 	case !d.Found:
 		return nil
 	}
@@ -74,7 +70,7 @@ func (q *directRead) find(t *schema.Table, d *command.DirectRead) (r objects.Rec
 	}
 	ownership, _, err := q.schema.ResolveOwnershipForRead(t, &q.state, target, false)
 	if err == nil && ownership != schema.Owned {
-		err = ErrDeclined
+		err = command.ErrDeclined
 	}
 	return r, err
 }
@@ -83,4 +79,6 @@ func (q *directRead) find(t *schema.Table, d *command.DirectRead) (r objects.Rec
 type noLargeArrays struct{}
 
 // DecodeArray implements datum.ArrayDecoder.
-func (noLargeArrays) DecodeArray([]byte, int) (datum.Datum, error) { return datum.Null, ErrDeclined }
+func (noLargeArrays) DecodeArray([]byte, int) (datum.Datum, error) {
+	return datum.Null, command.ErrDeclined
+}

@@ -1,8 +1,6 @@
 package reads
 
 import (
-	"slices"
-
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
@@ -20,7 +18,7 @@ func (q *Query) applyIndexLookup() error {
 	}
 	first := q.topN()
 	if first == nil {
-		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog, needed, q.m.Config.WorkMemBytes)
+		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog.VolatileFilter, needed, q.m.Config.WorkMemBytes)
 	}
 	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, needed, q.m.Config.WorkMemBytes)
 	if f == nil || err != nil {
@@ -51,51 +49,21 @@ func (q *Query) collectTopN(f *indexes.Scanner, n *indexes.TopN) (looked []comma
 
 // topN returns how the lookup provides the first objects of a read with a limit, or nil if it does not.
 func (q *Query) topN() *indexes.TopN {
-	limit, perSpan := q.read.Limit, q.read.Unneeded.AfterInSpan > 0
-	if perSpan {
-		limit = q.read.Unneeded.AfterInSpan
-	}
-	tooManySpans := len(q.read.Lookup.Spans) > indexes.MaxTopNSpans && (!perSpan || q.read.View.Track)
-	if limit <= 0 || tooManySpans || !q.returnsObjects() || q.prog.VolatileFilter {
+	tracksTooMany := q.read.View.Track && len(q.read.Lookup.Spans) > indexes.MaxTopNSpans
+	if tracksTooMany || !q.returnsObjects() || q.prog.VolatileFilter {
 		return nil
 	}
-	n := indexes.NewTopN(q.t, q.read.Lookup, q.groupPrefix(), q.orderOfColumns(), limit)
-	if n != nil {
-		n.PerSpan = perSpan
-	}
-	return n
+	return q.rangeScan().topN(q.read.Lookup, q.read.Limit, q.read.Unneeded.AfterInSpan)
 }
 
-// groupPrefix returns the key of the only placement group that the read covers, or nil.
-func (q *Query) groupPrefix() []byte {
-	n := q.t.Desc.Placement.Group.Columns
-	if n == 0 || len(q.spans) == 0 || q.fixedKeys() < n {
-		return nil
-	}
-	return datum.LeadingKeyParts([]byte(q.spans[0].Start.Key()), q.t.KeyTypes[:n])
+func (q *Query) rangeScan() rangeScan {
+	return rangeScan{t: q.t, expr: &q.prog.PushdownExpr, spans: q.spans, reverse: q.read.Reverse}
 }
 
 // returnsObjects reports whether each object that passes the filter becomes one result row.
 func (q *Query) returnsObjects() bool {
 	p := q.prog
 	return !p.Distinct && len(p.GroupBy)+len(p.Aggregates)+len(p.Joins) == 0
-}
-
-// orderOfColumns returns the order of the result in the form that indexes.NewTopN takes.
-func (q *Query) orderOfColumns() []command.SortKey {
-	p := q.prog
-	var order []command.SortKey
-	if p.KeyOrder {
-		for _, c := range q.t.Desc.PrimaryKey {
-			order = append(order, command.SortKey{Column: c, Descending: q.read.Reverse, NullsFirst: q.read.Reverse})
-		}
-		return order
-	}
-	for _, o := range p.OrderBy {
-		o.Column = indexes.SortColumn(q.t, q.read.Lookup, p.Project[o.Column])
-		order = append(order, o)
-	}
-	return order
 }
 
 // judgeStored is like judge, for a stored version that may not be the visible one.
@@ -108,7 +76,7 @@ func (q *Query) judgeStored(id object.ID, r objects.Record) (indexes.Verdict, er
 
 // judge decides what an object that the index has found contributes to the read. It uses r only if there is a filter.
 func (q *Query) judge(id object.ID, r objects.Record) (indexes.Verdict, error) {
-	if !slices.ContainsFunc(q.spans, func(s command.Span) bool { return s.Start <= id && id < s.End }) {
+	if !q.rangeScan().has(id) {
 		return indexes.Rejected, nil
 	}
 	if q.prog.Filter != nil {

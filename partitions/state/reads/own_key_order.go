@@ -75,7 +75,7 @@ func (q *Query) sortsGroupsByOwnKey() bool {
 		return false
 	}
 	first, ok := p.Project[p.OrderBy[0].Column].(*expr.Column)
-	return ok && first.Index == key[n] && q.fixedKeys() < n
+	return ok && first.Index == key[n] && q.rangeScan().fixedKeys() < n
 }
 
 // judgeMatch is like judge, and reads the object unless the index has supplied its row.

@@ -3,7 +3,6 @@ package reads
 import (
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
@@ -13,7 +12,7 @@ func (q *Query) presortedTerms() int {
 	if len(q.prog.OrderBy) == 0 || q.prog.KeyOrder || len(q.prog.Joins)+len(q.prog.Aggregates)+len(q.prog.GroupBy) > 0 || len(q.spans) == 0 {
 		return 0
 	}
-	fixed := q.fixedKeys()
+	fixed := q.rangeScan().fixedKeys()
 	next := fixed
 	for i, o := range q.prog.OrderBy {
 		column, ok := q.prog.Project[o.Column].(*expr.Column)
@@ -30,17 +29,4 @@ func (q *Query) presortedTerms() int {
 		}
 	}
 	return len(q.prog.OrderBy)
-}
-
-// fixedKeys returns the number of leading primary key columns that have a single value across all spans.
-func (q *Query) fixedKeys() int {
-	start, end := q.spans[0].Start, q.spans[len(q.spans)-1].End
-	rest := []byte(start.Key())
-	for n, t := range q.t.KeyTypes {
-		var err error
-		if _, rest, err = datum.DecodeKeyPart(rest, t); err != nil || string(end) > string(datum.PrefixEnd([]byte(start[:len(start)-len(rest)]))) {
-			return n
-		}
-	}
-	return len(q.t.KeyTypes)
 }

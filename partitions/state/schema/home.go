@@ -21,7 +21,7 @@ import (
 func (v *Schema) HoldsAllObjects(env *expr.Env, r storage.Reader, t *Table, spans []command.Span) (bool, error) {
 	if t.Desc.Grouped() {
 		return command.AllSpans(env, spans, t.Desc.ID, func(s command.Span) (bool, error) { // each span lies within one placement group
-			return v.ownsPlacementGroup(stored.NewLookup(r), t, s.Start)
+			return v.OwnsPlacementGroup(stored.NewLookup(r), t, s.Start)
 		})
 	}
 	if !t.Desc.Placement.Static {

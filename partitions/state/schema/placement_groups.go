@@ -66,9 +66,9 @@ func (v *Schema) PlacementTable(id object.ID) *Table {
 	return v.Tables.Get(members[max(dynamic, 0)])
 }
 
-// ownsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or
+// OwnsPlacementGroup reports whether this partition owns a placement group. id is the id of the placement group or
 // of one of its rows.
-func (v *Schema) ownsPlacementGroup(src MarkerSource, t *Table, id object.ID) (bool, error) {
+func (v *Schema) OwnsPlacementGroup(src MarkerSource, t *Table, id object.ID) (bool, error) {
 	group := id
 	if id.Table() == t.Desc.ID {
 		group = t.Desc.DirectoryID(id)

@@ -30,6 +30,7 @@ type aggregateRows struct {
 	keyArena     rowArena
 	filled       bool
 	readingSpill bool // input is a spilled batch
+	keepsStates  bool // see PartialAggregate
 	at           int
 	row          []datum.Datum
 	key          []datum.Datum
@@ -58,7 +59,14 @@ func (r *Runtime) openAggregate(s *plan.Aggregate) (Rows, error) {
 	return r.bySegment(input, s.Presorted, func(rows Rows) Rows { return r.aggregate(rows, s) }), err
 }
 
-func (r *Runtime) aggregate(input Rows, s *plan.Aggregate) Rows {
+// PartialAggregate returns the groups of input with the partial states of their aggregates, as a partition does.
+func (r *Runtime) PartialAggregate(input Rows, s *plan.Aggregate) Rows {
+	a := r.aggregate(input, s)
+	a.keepsStates = true
+	return a
+}
+
+func (r *Runtime) aggregate(input Rows, s *plan.Aggregate) *aggregateRows {
 	a := &aggregateRows{run: r, input: input, plan: s, memory: r.Memory("GROUP BY"), states: r.stateMemory("An aggregate"), spiller: hashSpiller{run: r}, keys: s.GroupCount,
 		ordered: slices.ContainsFunc(s.Aggregates, (*expr.Aggregate).Ordered)}
 	if s.Sets != nil {
@@ -76,16 +84,25 @@ func (r *aggregateRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	g := &r.groups[r.at]
 	r.row = append(r.row[:0], g.key[:r.plan.GroupCount]...)
 	for i, acc := range g.accs {
-		v, err := r.final(ctx, i, acc)
-		if err != nil {
+		if err := r.appendResult(ctx, i, acc); err != nil {
 			return nil, false, err
 		}
-		r.row = append(r.row, v)
 	}
 	r.row = append(r.row, g.key[r.plan.GroupCount:]...)
 	g.accs = nil
 	r.at++
 	return r.row, true, nil
+}
+
+// appendResult appends the value or the partial state of an aggregate to the current row.
+func (r *aggregateRows) appendResult(ctx context.Context, aggregate int, acc aggfn.Accumulator) (err error) {
+	if r.keepsStates {
+		r.row, err = acc.AppendPartial(r.row)
+		return err
+	}
+	v, err := r.final(ctx, aggregate, acc)
+	r.row = append(r.row, v)
+	return err
 }
 
 // fill aggregates the whole input on the first call and the next spilled batch on later calls. It returns false if
@@ -111,7 +128,7 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 		if !ok {
 			break
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return false, err
 		}
 		if err := r.addRow(ctx, row); err != nil {
@@ -129,7 +146,7 @@ func (r *aggregateRows) fill(ctx context.Context) (bool, error) {
 // createEmptyKeyGroups creates the groups that have no grouping columns. They exist even if the input is empty.
 func (r *aggregateRows) createEmptyKeyGroups(ctx context.Context) error {
 	if r.plan.Sets == nil && r.plan.GroupCount == 0 {
-		_, err := r.group(ctx, hashRow(r.run.Env, nil), nil, true)
+		_, err := r.group(ctx, HashRow(r.run.Env, nil), nil, true)
 		return err
 	}
 	for n, set := range r.plan.Sets {
@@ -137,7 +154,7 @@ func (r *aggregateRows) createEmptyKeyGroups(ctx context.Context) error {
 			continue
 		}
 		key := r.keyOf(n, make([]datum.Datum, r.plan.GroupCount))
-		if _, err := r.group(ctx, hashRow(r.run.Env, key), key, true); err != nil {
+		if _, err := r.group(ctx, HashRow(r.run.Env, key), key, true); err != nil {
 			return err
 		}
 	}
@@ -176,7 +193,7 @@ func (r *aggregateRows) addRow(ctx context.Context, row []datum.Datum) error {
 		return r.addToGroup(ctx, groups, row)
 	}
 	for n := range r.plan.Sets {
-		if err := r.run.Env.Spend(rowWork + int64(len(groups))); err != nil {
+		if err := r.run.Env.Spend(RowWork + int64(len(groups))); err != nil {
 			return err
 		}
 		if err := r.addToGroup(ctx, r.keyOf(n, groups), row); err != nil {
@@ -188,7 +205,7 @@ func (r *aggregateRows) addRow(ctx context.Context, row []datum.Datum) error {
 
 // addToGroup adds row to the group with the given key, or spills it if the group does not fit into memory.
 func (r *aggregateRows) addToGroup(ctx context.Context, key, row []datum.Datum) error {
-	hash := hashRow(r.run.Env, key)
+	hash := HashRow(r.run.Env, key)
 	g, err := r.group(ctx, hash, key, false)
 	if err != nil {
 		return err
@@ -198,7 +215,10 @@ func (r *aggregateRows) addToGroup(ctx context.Context, key, row []datum.Datum) 
 		return r.spiller.put(leftSide, hash, r.buf)
 	}
 	if r.plan.Partial {
-		return r.merge(ctx, g, row)
+		if err := MergeStates(r.plan.Aggregates, g.accs, row); err != nil {
+			return err
+		}
+		return r.chargeGrowth(ctx, g)
 	}
 	r.run.Env.Row = row
 	for i, a := range r.plan.Aggregates {
@@ -209,19 +229,19 @@ func (r *aggregateRows) addToGroup(ctx context.Context, key, row []datum.Datum) 
 	return r.chargeGrowth(ctx, g)
 }
 
-// merge merges partial states into a group's accumulators.
-func (r *aggregateRows) merge(ctx context.Context, g *aggregateGroup, states []datum.Datum) error {
-	for i, a := range r.plan.Aggregates {
+// MergeStates merges the partial states of aggregates into their accumulators.
+func MergeStates(aggregates []*expr.Aggregate, accs []aggfn.Accumulator, states []datum.Datum) error {
+	for i, a := range aggregates {
 		width := a.PartialWidth()
 		if width > len(states) {
 			return internalError("a partial state is missing")
 		}
-		if err := g.accs[i].Merge(states[:width]); err != nil {
+		if err := accs[i].Merge(states[:width]); err != nil {
 			return err
 		}
 		states = states[width:]
 	}
-	return r.chargeGrowth(ctx, g)
+	return nil
 }
 
 // group finds or creates the group for key. It returns nil if a new group does not fit into memory, unless always
@@ -229,7 +249,7 @@ func (r *aggregateRows) merge(ctx context.Context, g *aggregateGroup, states []d
 func (r *aggregateRows) group(ctx context.Context, hash uint64, key []datum.Datum, always bool) (*aggregateGroup, error) {
 	if len(r.heads) > 0 {
 		for at := r.heads[hash&uint64(len(r.heads)-1)]; at >= 0; at = r.groups[at].next {
-			if g := &r.groups[at]; g.hash == hash && equalRows(r.run.Env, g.key, key) {
+			if g := &r.groups[at]; g.hash == hash && EqualRows(r.run.Env, g.key, key) {
 				return g, nil
 			}
 		}

@@ -52,7 +52,7 @@ func (r *Runtime) DrainShared(ctx context.Context, number int) error {
 
 // Next implements Rows.
 func (r *cteScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
-	if err := r.run.Env.Spend(rowWork); err != nil {
+	if err := r.run.Env.Spend(RowWork); err != nil {
 		return nil, false, err
 	}
 	of := r.of
@@ -134,7 +134,7 @@ func (r *recursiveRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			}
 			continue
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		if r.seen != nil {
@@ -213,7 +213,7 @@ func (r *workTableRows) Next(context.Context) ([]datum.Datum, bool, error) {
 	if len(r.rows) == 0 {
 		return nil, false, nil
 	}
-	if err := r.run.Env.Spend(rowWork); err != nil {
+	if err := r.run.Env.Spend(RowWork); err != nil {
 		return nil, false, err
 	}
 	row := r.rows[0]

@@ -34,10 +34,10 @@ func (r *uniqueRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if !ok {
 			return nil, false, err
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
-		if r.last != nil && equalRows(r.run.Env, r.last, row[:r.columns]) {
+		if r.last != nil && EqualRows(r.run.Env, r.last, row[:r.columns]) {
 			continue
 		}
 		r.last = append(r.last[:0], row[:r.columns]...)
@@ -77,7 +77,7 @@ func (r *distinctRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			}
 			continue
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		key := row[:r.seen.keys]

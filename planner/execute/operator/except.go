@@ -37,7 +37,7 @@ func (r *setOpRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 			}
 			continue
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		if ok, err := r.passes(ctx, row); ok || err != nil {
@@ -97,7 +97,7 @@ func (r *setOpRows) build(ctx context.Context) error {
 			r.right.Close()
 			return nil
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return err
 		}
 		hash := r.known.hash(row)

@@ -10,11 +10,11 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
-// rowWork is the cost of handling one row, excluding its expressions, in the units of expr.Env.Spend.
-const rowWork = 256
+// RowWork is the cost of handling one row, excluding its expressions, in the units of expr.Env.Spend.
+const RowWork = 256
 
 // bufferWork returns the cost of buffering a row, in the units of expr.Env.Spend.
-func bufferWork(row []datum.Datum) int64 { return rowWork + int64(len(row))*datum.SlotBytes }
+func bufferWork(row []datum.Datum) int64 { return RowWork + int64(len(row))*datum.SlotBytes }
 
 // valuesRows evaluates rows of expressions.
 type valuesRows struct {
@@ -67,7 +67,7 @@ func (r *filterRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if pass {
 			return row, true, nil
 		}
-		if err := r.env.Spend(rowWork); err != nil {
+		if err := r.env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 	}
@@ -229,7 +229,8 @@ func (r *limitRows) end() {
 
 func (r *limitRows) Close() { r.input.Close() }
 
-func hashRow(env *expr.Env, row []datum.Datum) uint64 {
+// HashRow returns a hash that is the same for equal rows.
+func HashRow(env *expr.Env, row []datum.Datum) uint64 {
 	h := uint64(0x9ae16a3b2f90404f)
 	for i := range row {
 		h = env.Hash(h, row[i])
@@ -237,7 +238,8 @@ func hashRow(env *expr.Env, row []datum.Datum) uint64 {
 	return h
 }
 
-func equalRows(env *expr.Env, a, b []datum.Datum) bool {
+// EqualRows reports whether the values of a equal the first values of b. NULL equals NULL.
+func EqualRows(env *expr.Env, a, b []datum.Datum) bool {
 	for i := range a {
 		if !env.Equal(a[i], b[i]) {
 			return false

@@ -40,7 +40,7 @@ const entryBytes = 56
 const maxBlockSize = 64 << 10
 
 // hash returns the hash of a key, to be passed to find and add.
-func (t *hashTable) hash(key []datum.Datum) uint64 { return hashRow(t.run.Env, key) }
+func (t *hashTable) hash(key []datum.Datum) uint64 { return HashRow(t.run.Env, key) }
 
 // find returns the index of the first row with the key, or -1.
 func (t *hashTable) find(h uint64, key []datum.Datum) (int32, error) {
@@ -85,7 +85,7 @@ func (t *hashTable) searchChain(at int32, hash uint64, key []datum.Datum) (int32
 		}
 		if row, err := t.row(at); err != nil {
 			return -1, err
-		} else if equalRows(t.run.Env, row[:t.keys], key) {
+		} else if EqualRows(t.run.Env, row[:t.keys], key) {
 			break
 		}
 	}

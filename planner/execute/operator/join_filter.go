@@ -54,7 +54,7 @@ func (r *Runtime) buildBloomFilter(ctx context.Context, f *plan.JoinBloomFilter,
 	}
 	bloom, made := make(expr.Bloom, size), r.valueBytes()
 	for i := range count {
-		if err := r.Env.Spend(rowWork); err != nil {
+		if err := r.Env.Spend(RowWork); err != nil {
 			return err
 		}
 		r.releaseValuesTo(made)

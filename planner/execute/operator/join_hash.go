@@ -149,7 +149,7 @@ func (r *hashJoinRows) nextMatch() ([]datum.Datum, bool, error) {
 			r.at, err = r.right.nextMatch(at, r.key.values)
 		}
 		if err == nil {
-			err = r.run.Env.Spend(rowWork)
+			err = r.run.Env.Spend(RowWork)
 		}
 		if err != nil {
 			return nil, false, err
@@ -217,7 +217,7 @@ func (r *hashJoinRows) unmatched() ([]datum.Datum, bool, error) {
 	for r.nextUnmatched < len(r.right.entries) {
 		at := r.nextUnmatched
 		r.nextUnmatched++
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		if r.right.entries[at].count == 0 {
@@ -329,7 +329,7 @@ func (e *buildRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 		if !ok {
 			return nil, false, err
 		}
-		if err := e.join.run.Env.Spend(rowWork); err != nil {
+		if err := e.join.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		whole, err := e.join.key.eval(e.join.run, e.join.plan.RightKeys, row)

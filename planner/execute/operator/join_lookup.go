@@ -113,15 +113,16 @@ func (c *fallbackCheck) due(ctx context.Context, r *Runtime, f *plan.FullScanFal
 	return false, nil
 }
 
-// nextSize returns the number of left rows in the next batch.
-func (l *lookupProbe) nextSize(r *hashJoinRows) int {
-	size := int64(max(r.run.firstBatch(), 2*l.size))
-	if driver, ok := plan.FirstScan(r.plan.Left); ok && driver.Goal != nil && driver.Goal.Tight {
-		if rest := driver.Goal.Rows(r.run.Env) - l.returned; rest > 0 {
+// LookupBatchSize returns the number of left rows in the next batch of a lookup join. last is the size of the previous batch, and
+// done is the number of left rows in all earlier ones.
+func (r *Runtime) LookupBatchSize(s *plan.Join, last int, done int64) int {
+	size := int64(max(r.firstBatch(), 2*last))
+	if driver, ok := plan.FirstScan(s.Left); ok && driver.Goal != nil && driver.Goal.Tight {
+		if rest := driver.Goal.Rows(r.Env) - done; rest > 0 {
 			size = rest
 		}
 	}
-	if r.plan.OneByOne { // larger batches save nothing
+	if s.OneByOne { // larger batches save nothing
 		return int(min(size, firstBatch))
 	}
 	return int(min(size, maxBatch))
@@ -131,7 +132,7 @@ func (l *lookupProbe) nextSize(r *hashJoinRows) int {
 func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 	r.right.clear()
 	l.rows, l.at = l.rows[:0], 0
-	l.size = l.nextSize(r)
+	l.size = r.run.LookupBatchSize(r.plan, l.size, l.returned)
 	keys, values := r.plan.LeftKeys, 0
 	if r.plan.LookupValues != nil {
 		keys = r.plan.LookupValues

@@ -68,7 +68,7 @@ func (r *loopJoinRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 func (r *loopJoinRows) nextMatch(ctx context.Context) ([]datum.Datum, bool, error) {
 	out := r.output.row
 	for {
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		row, ok, err := r.candidates.next(ctx)

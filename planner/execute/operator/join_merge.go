@@ -75,7 +75,7 @@ func (m *mergeJoinMatcher) advance(ctx context.Context) error {
 		if m.head, m.ended = row, !ok; !ok {
 			return err
 		}
-		if err := m.run.Env.Spend(rowWork); err != nil {
+		if err := m.run.Env.Spend(RowWork); err != nil {
 			return err
 		}
 		if whole, err := m.headKey.eval(m.run, m.plan.RightKeys, row); whole || err != nil {

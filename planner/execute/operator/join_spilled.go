@@ -32,7 +32,7 @@ func (r *hashJoinRows) load(ctx context.Context, from Rows) (fits bool, err erro
 		if !ok {
 			return true, err
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return false, err
 		}
 		hash := r.right.hash(entry[:r.right.keys])
@@ -89,7 +89,7 @@ func (l *spilledProbe) partitionInputs(ctx context.Context, r *hashJoinRows, lef
 		}
 	}
 	for entry, ok := r.extra, true; ok; {
-		err := r.run.Env.Spend(rowWork)
+		err := r.run.Env.Spend(RowWork)
 		if err == nil {
 			err = r.spiller.put(rightSide, r.right.hash(entry[:r.right.keys]), entry)
 		}
@@ -106,7 +106,7 @@ func (l *spilledProbe) partitionInputs(ctx context.Context, r *hashJoinRows, lef
 		if !ok {
 			return err
 		}
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return err
 		}
 		whole, err := r.key.eval(r.run, r.plan.LeftKeys, row)
@@ -138,7 +138,7 @@ func (l *spilledProbe) beginMultiPass(ctx context.Context, r *hashJoinRows, left
 			return l.left.Finish()
 		}
 		if err == nil {
-			err = r.run.Env.Spend(rowWork)
+			err = r.run.Env.Spend(RowWork)
 		}
 		if err == nil {
 			err = r.run.write(l.left, row)
@@ -200,7 +200,7 @@ func (l *spilledProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum
 		l.reader = l.left.Reader()
 	}
 	for {
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		ok, err := decodeNext(ctx, l.reader, &l.row)

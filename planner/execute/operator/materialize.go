@@ -58,7 +58,7 @@ func (r *materializeRows) Next(ctx context.Context) ([]datum.Datum, bool, error)
 		r.begun = true
 		r.findMatches()
 	}
-	if err := r.run.Env.Spend(rowWork); err != nil {
+	if err := r.run.Env.Spend(RowWork); err != nil {
 		return nil, false, err
 	}
 	at := r.at

@@ -42,7 +42,7 @@ func (m *mergeRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	if m.remaining == 0 {
 		return nil, false, nil
 	}
-	if err := m.run.Env.Spend(rowWork); err != nil {
+	if err := m.run.Env.Spend(RowWork); err != nil {
 		return nil, false, err
 	}
 	if !m.begun {

@@ -43,6 +43,8 @@ type Runtime struct {
 	Stored plan.Stage
 	// Computing is the innermost stage of Plan.Shared that is computing a row, or nil.
 	Computing plan.Stage
+	// Program, if not nil, computes the stages that it has compiled, in place of the operators.
+	Program Program
 	// CallSet runs a user-defined set-returning function. It is nil if there is no session.
 	CallSet func(call *expr.RoutineCall, args []datum.Datum) (routine.Rows, error)
 
@@ -66,6 +68,12 @@ type Sources interface {
 	OpenSource(s plan.Stage) (Rows, error)
 	// TableRows returns a table's approximate current row count, or false if it is unknown.
 	TableRows(ctx context.Context, t *catalog.Table) (int64, bool)
+}
+
+// Program computes some stages of a plan; see package program.
+type Program interface {
+	// Open returns the rows of a stage. If compiled is false, an operator must compute the stage.
+	Open(s plan.Stage) (_ Rows, compiled bool, _ error)
 }
 
 func internalError(format string, args ...any) error { return fmt.Errorf("operator: "+format, args...) }
@@ -97,6 +105,11 @@ func (r *Runtime) ReserveParams(params []datum.Datum) error {
 }
 
 func (r *Runtime) open(s plan.Stage) (Rows, error) {
+	if r.Program != nil {
+		if rows, compiled, err := r.Program.Open(s); compiled {
+			return rows, err
+		}
+	}
 	switch s := s.(type) {
 	case *plan.Scan:
 		if s.Batch != nil {

@@ -63,7 +63,7 @@ func (r *batchedScanRows) Next(ctx context.Context) ([]datum.Datum, bool, error)
 	for len(r.rows) > 0 {
 		row := r.rows[0]
 		r.rows, r.last = r.rows[1:], row
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		if passes, err := r.run.accepts(r.plan.Batch.Filter, row); passes || err != nil {

@@ -124,7 +124,7 @@ const smallValue = 64 << 10
 
 // evaluate runs a subquery.
 func (r *Runtime) evaluate(s *plan.Subquery, t datum.Type, into *subqueryState) error {
-	if err := r.Env.Spend(openWork + rowWork*int64(len(r.Env.Params))); err != nil {
+	if err := r.Env.Spend(openWork + RowWork*int64(len(r.Env.Params))); err != nil {
 		return err
 	}
 	if r.Values != nil && r.Values.Bytes() > 0 { // keep the outer row's values charged while the subquery runs
@@ -182,7 +182,7 @@ func (r *Runtime) array(ctx context.Context, rows Rows, t datum.Type) (datum.Dat
 		if !ok {
 			return r.Env.BuildArray(t, elems)
 		}
-		if err := r.Env.Spend(rowWork); err != nil {
+		if err := r.Env.Spend(RowWork); err != nil {
 			return datum.Datum{}, err
 		}
 		if err := memory.Reserve(ctx, RowBytes(row)); err != nil {
@@ -230,7 +230,7 @@ func (r *Runtime) testUntilDecided(ctx context.Context, rows Rows, s *plan.Subqu
 }
 
 func (r *Runtime) testRow(s *plan.Subquery, row []datum.Datum, v *anyAllResult) (decided bool, err error) {
-	if err := r.Env.Spend(rowWork); err != nil {
+	if err := r.Env.Spend(RowWork); err != nil {
 		return false, err
 	}
 	r.Env.Row = row

@@ -35,7 +35,7 @@ func (r *Runtime) collect(ctx context.Context, rows Rows, s *plan.Subquery) (*su
 		if !ok {
 			return t, err
 		}
-		if err := r.Env.Spend(rowWork); err != nil {
+		if err := r.Env.Spend(RowWork); err != nil {
 			return nil, err
 		}
 		if err := t.add(ctx, r, row); err != nil {

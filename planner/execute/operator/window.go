@@ -69,7 +69,7 @@ func (r *windowRows) Next(ctx context.Context) ([]datum.Datum, bool, error) {
 	}
 	made := r.run.valueBytes()
 	for i, value := range r.values {
-		if err := r.run.Env.Spend(rowWork); err != nil {
+		if err := r.run.Env.Spend(RowWork); err != nil {
 			return nil, false, err
 		}
 		var err error

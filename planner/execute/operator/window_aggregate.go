@@ -76,7 +76,7 @@ func (w *windowAggregate) recompute(spans [3]rowSpan) (datum.Datum, error) {
 func (w *windowAggregate) add(acc aggfn.Accumulator, from, to int) (err error) {
 	for made := w.run.valueBytes(); from < to && err == nil; from++ {
 		w.run.releaseValuesTo(made)
-		if err = w.run.Env.Spend(rowWork); err == nil {
+		if err = w.run.Env.Spend(RowWork); err == nil {
 			if w.run.Env.Row, err = w.frame.part.rows.at(from); err == nil {
 				w.buf, err = w.call.Step(acc, w.run.Env, w.buf)
 				clear(w.buf)

@@ -106,7 +106,7 @@ func (f *windowFrame) search(at int, b *plan.FrameBound, offset datum.Datum, fro
 	current := row[o.Column]
 	triple := [3]datum.Datum{{}, current, offset}
 	for ; from < f.part.rows.count; from++ {
-		if err := f.run.Env.Spend(rowWork); err != nil {
+		if err := f.run.Env.Spend(RowWork); err != nil {
 			return 0, err
 		}
 		if row, err = f.part.rows.at(from); err != nil {

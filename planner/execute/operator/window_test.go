@@ -169,7 +169,7 @@ func TestExclusionIsLinear(t *testing.T) {
 		f := plan.Frame{Mode: plan.RangeFrame, Exclude: exclude,
 			Start: plan.FrameBound{Kind: plan.UnboundedPreceding}, End: plan.FrameBound{Kind: plan.UnboundedFollowing}}
 		r := newRuntime(&plan.Plan{})
-		r.Env.LimitWork(20 * n * rowWork)
+		r.Env.LimitWork(20 * n * RowWork)
 		got := run(t, r, &plan.Window{Input: values(rows...), Order: []command.SortKey{{Column: 0}},
 			Functions: []plan.WindowFunction{{Aggregate: aggregate(t, "sum", column(1)), Frame: f}}})
 		if got[n/2] != fmt.Sprint(n/4, " 1 ", want) {

@@ -72,6 +72,9 @@ type Partitions interface {
 	// EvaluateDirect is like ReadDirect, for a request that locks one target. The result is nil or has no rejection. The grant
 	// is not zero if the lock was granted, whatever the result.
 	EvaluateDirect(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant)
+	// PinLocal pins the latest state of the partition's replica on this node, which the caller must close. It returns nil if there
+	// is no such replica, or if it is behind.
+	PinLocal(ctx context.Context, p object.PartitionID) command.LocalState
 	// Execute executes a *command.InstallTable or *command.BuildIndex. A nil error means that the command was
 	// executed.
 	Execute(ctx context.Context, p object.PartitionID, body command.Body) (any, error)

@@ -52,7 +52,7 @@ func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 	} else {
 		err = sc.lockDirectly(ctx, d)
 	}
-	if errors.Is(err, errDeclined) {
+	if errors.Is(err, command.ErrDeclined) {
 		return false, nil
 	} else if err != nil {
 		return true, err
@@ -66,17 +66,23 @@ func (sc *Scanner) TryDirect(ctx context.Context) (done bool, err error) {
 	return true, nil
 }
 
-// suitsDirect reports whether the statement reads the latest state, and may do so before its first row is requested.
+// suitsDirect reports whether the statement may run directly.
 func (sc *Scanner) suitsDirect(s *plan.Scan) bool {
+	if !sc.mayReadDirectly(s.Table) || !sc.readsLatestAtOnce() || sc.Plan.ReadsXmin {
+		return false
+	}
+	return s.Lock == nil || sc.Tx != nil && !sc.Tx.ReadOnly() && sc.Tx.Locks.Retained() == 0
+}
+
+// readsLatestAtOnce reports whether the statement reads the latest state, and may do so before its first row is requested.
+func (sc *Scanner) readsLatestAtOnce() bool {
 	switch tx := sc.Tx; {
-	case !sc.mayReadDirectly(s.Table) || sc.Settings.Cursor || sc.Plan.ReadsXmin:
+	case sc.Settings.Cursor:
 		return false
 	case tx == nil:
-		return s.Lock == nil && sc.Settings.MaxStaleness == 0
-	case tx.Isolation() != txn.ReadCommitted || tx.Snapshot() != nil || tx.InheritsView() || tx.ChangesSchema():
-		return false
+		return sc.Settings.MaxStaleness == 0
 	default:
-		return s.Lock == nil || !tx.ReadOnly() && tx.Locks.Retained() == 0
+		return tx.Isolation() == txn.ReadCommitted && tx.Snapshot() == nil && !tx.InheritsView() && !tx.ChangesSchema()
 	}
 }
 
@@ -91,14 +97,14 @@ func (sc *Scanner) lockDirectly(ctx context.Context, d *directScan) error {
 	for stage := sc.Plan.Root.(*plan.Query).Stage; stage != d.Scan; stage = plan.Inputs(stage)[0] {
 		if limit, ok := stage.(*plan.Limit); ok {
 			if _, count, err := limit.Rows(&sc.Env); err != nil || count == 0 {
-				return errDeclined
+				return command.ErrDeclined
 			}
 		}
 	}
 	locks := &sc.Tx.Locks
 	since := locks.Count()
 	err := sc.readDirectly(ctx, d, locks.ModeOf(d.Lock))
-	if !errors.Is(err, errDeclined) {
+	if !errors.Is(err, command.ErrDeclined) {
 		locks.RelyOn(d.Lock)
 	}
 	if err == nil && sc.direct.pending {
@@ -119,7 +125,7 @@ func (sc *Scanner) readDirectly(ctx context.Context, d *directScan, mode command
 	}
 	keys, err := access.Resolve(&sc.Env)
 	if err != nil || len(keys.IDs) != 1 {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	key := keys.IDs[0]
 	var entry *directRead
@@ -168,7 +174,7 @@ func (sc *Scanner) readDirectly(ctx context.Context, d *directScan, mode command
 // computeDirectRow reads an object with r, and evaluates the scan's expressions. id is empty if the key has no hint.
 func (sc *Scanner) computeDirectRow(ctx context.Context, d *directScan, r *directRead, id object.ID, mode command.RowLockMode) (err error) {
 	if id == "" {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	if err := r.run(ctx, sc, d.Table, id, d.columns, mode); err != nil {
 		return err
@@ -187,7 +193,7 @@ func (sc *Scanner) computeDirectRow(ctx context.Context, d *directScan, r *direc
 	sc.Settings.Values.Release()
 	// The filter includes the key of an index. If the row does not match, another row may have that key now.
 	if err != nil || !matches && d.index != nil {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	sc.direct = directRows{row: row, pending: matches}
 	return nil

@@ -2,7 +2,6 @@ package scans
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
@@ -16,9 +15,6 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 )
-
-// errDeclined means that a direct read must be repeated by the general path. See "Direct execution" in ../DESIGN.md.
-var errDeclined = errors.New("scans: the read cannot run directly")
 
 // directRead reads one object from a leader on this node.
 type directRead struct {
@@ -45,14 +41,14 @@ func (sc *Scanner) mayReadDirectly(t *catalog.Table) bool {
 	return sc.Settings.Rules.Enabled(rule.DirectExecution) && !sc.Tx.ValidatesReads() && !t.Placement.Replicated && !t.ID.HoldsCopies()
 }
 
-// run locks an object, unless mode is 0, and reads the given columns. The transaction may hold the lock even after errDeclined.
+// run locks an object, unless mode is 0, and reads the given columns. The transaction may hold the lock even after command.ErrDeclined.
 func (r *directRead) run(ctx context.Context, sc *Scanner, t *catalog.Table, id object.ID, columns datum.ColumnSet, mode command.RowLockMode) error {
 	tx, it := sc.Tx, &r.item[0]
 	if tx.Spilled(t) || ctx.Err() != nil {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	if *it = sc.svc.router.LocateCached(tx.ReadWriteSet(), t, id); it.Partition == 0 {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	width := len(t.Columns) + len(catalog.SystemColumns)
 	r.table = t
@@ -77,7 +73,7 @@ func (r *directRead) run(ctx context.Context, sc *Scanner, t *catalog.Table, id 
 		}
 	}
 	if !answered || !r.Found && !it.AbsenceIsFinal() {
-		return errDeclined
+		return command.ErrDeclined
 	}
 	return nil
 }
@@ -101,25 +97,35 @@ func (r *directRead) record(sc *Scanner, program *plan.PushdownExpr) {
 	}
 }
 
-// readOneDirectly is readUnderLocks for one object. The error may be errDeclined.
+// readOneDirectly is readUnderLocks for one object. The error may be command.ErrDeclined.
 func (sc *Scanner) readOneDirectly(ctx context.Context, t *catalog.Table, columns []int, id object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
 	columns = slices.Concat(t.PrimaryKey, columns)
-	needed := datum.ColumnSet{}
-	for _, c := range columns {
-		needed = needed.With(c)
-	}
 	r := newDirectRead()
 	defer r.free()
-	if err := r.run(ctx, sc, t, id, needed, mode); err != nil {
+	if err := r.run(ctx, sc, t, id, columnSetOf(columns), mode); err != nil {
 		return nil, err
 	}
 	r.record(sc, nil)
 	if !r.Found {
 		return map[object.ID][]datum.Datum{}, nil
 	}
-	row := make([]datum.Datum, len(columns))
-	for i, c := range columns {
-		row[i] = r.Row[c]
-	}
+	row := pick(r.Row, columns)
 	return map[object.ID][]datum.Datum{id: row}, sc.Held.Add(ctx, operator.RowBytes(row))
+}
+
+func columnSetOf(columns []int) datum.ColumnSet {
+	set := datum.ColumnSet{}
+	for _, c := range columns {
+		set = set.With(c)
+	}
+	return set
+}
+
+// pick returns the given columns of a row in a new slice.
+func pick(row []datum.Datum, columns []int) []datum.Datum {
+	values := make([]datum.Datum, len(columns))
+	for i, c := range columns {
+		values[i] = row[c]
+	}
+	return values
 }

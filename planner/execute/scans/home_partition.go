@@ -65,6 +65,9 @@ func withinOneGroup(t *catalog.Table, spans []command.Span) bool {
 // scanHome returns a scan of the objects' home partition, if they share one. The scan falls back to all partitions
 // if the home does not store all the objects.
 func (sc *Scanner) scanHome(t *catalog.Table, read command.Read, width int, order []command.SortKey, o *plan.ResolvedKeys) (*scanRows, error) {
+	if sc.local != nil { // a program must read nothing but its state
+		return nil, command.ErrDeclined
+	}
 	if !sc.hasHome(t, o) {
 		parts, layout, err := sc.readable(t)
 		if err != nil {

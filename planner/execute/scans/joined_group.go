@@ -55,8 +55,13 @@ func (sc *Scanner) seesRowsWithParents() bool {
 // ignores errors in expressions, because the scan of the anchor's table has the same ones.
 func (sc *Scanner) groupOfAnchor(ctx context.Context, anchor *plan.Access) (object.ID, error) {
 	if anchor.ParentKeys != nil {
+		if group := sc.knownGroupOfParents(anchor); group != "" {
+			return group, nil
+		}
 		p, keys := sc.parentKeys(anchor)
-		return sc.groupOfParents(ctx, anchor, p, keys)
+		group, err := sc.groupOfParents(ctx, anchor, p, keys)
+		sc.rememberGroupOfParents(anchor, group)
+		return group, err
 	}
 	if first, err := sc.firstNamedObject(anchor); first != "" && err == nil {
 		return anchor.Table.DirectoryID(first), nil

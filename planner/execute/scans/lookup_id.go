@@ -58,7 +58,7 @@ func (sc *Scanner) reader(mode command.RowLockMode) objectReader {
 // returns nil if the statement has no snapshot and its reads are not validated.
 func (sc *Scanner) consistentReader(t *catalog.Table) objectReader {
 	switch tx := sc.Tx; {
-	case sc.SnapshotOf(t) != nil:
+	case sc.SnapshotOf(t) != nil || sc.local != nil:
 		return sc.ReadInSnapshot
 	case tx.ValidatesReads():
 		return sc.reader(0)

@@ -23,6 +23,9 @@ func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.Resolve
 	if a.ColocatedKey != 0 && sc.attempt.access == a && sc.attempt.locks && sc.Tx.Wrote(a.Table) {
 		return plan.ResolvedKeys{}, errNotAtHome // an uncommitted child does not show where its parent is
 	}
+	if group := sc.knownGroupOfParents(a); group != "" {
+		return sc.childrenIn(a, group)
+	}
 	p, keys := sc.parentKeys(a)
 	if len(keys) > 1 && a.ColocatedKey == 0 && p.keyContainsGroup() {
 		if groups := groupsOf(p.LookupTable, keys); len(groups) > 1 && len(groups) <= maxNamedGroups {
@@ -33,6 +36,44 @@ func (sc *Scanner) childrenOf(ctx context.Context, a *plan.Access) (plan.Resolve
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}
+	sc.rememberGroupOfParents(a, group)
+	return sc.childrenIn(a, group)
+}
+
+// parentGroup is the placement group of the parents that some values of a foreign key name.
+type parentGroup struct {
+	key    object.OID
+	values []object.ID // a result of plan.Access.ParentKeys
+	group  object.ID
+}
+
+// namedParents returns the parents that an access names, without their placement group.
+func (sc *Scanner) namedParents(a *plan.Access) parentGroup {
+	named, _ := a.ParentKeys.Resolve(&sc.Env) // see parentKeys
+	return parentGroup{key: cmp.Or(a.ColocatedKey, a.Table.Placement.Follow), values: named.IDs}
+}
+
+// knownGroupOfParents returns the result of groupOfParents if a program has already found it for the same parents, and otherwise "".
+// All tables of a tenant's query usually name one parent, and a program reads a single state.
+func (sc *Scanner) knownGroupOfParents(a *plan.Access) object.ID {
+	if sc.local == nil || sc.local.tenant.group == "" {
+		return ""
+	}
+	if known, named := &sc.local.tenant, sc.namedParents(a); known.key == named.key && slices.Equal(known.values, named.values) {
+		return known.group
+	}
+	return ""
+}
+
+func (sc *Scanner) rememberGroupOfParents(a *plan.Access, group object.ID) {
+	if sc.local != nil && sc.local.tenant.group == "" {
+		sc.local.tenant = sc.namedParents(a)
+		sc.local.tenant.group = group
+	}
+}
+
+// childrenIn is childrenOf for a result of groupOfParents.
+func (sc *Scanner) childrenIn(a *plan.Access, group object.ID) (plan.ResolvedKeys, error) {
 	if group == "" || a.ColocatedKey != 0 && !sc.mayRelyOnColocatedKey(a.Table, a.ColocatedKey, group) {
 		return a.Resolve(&sc.Env)
 	}

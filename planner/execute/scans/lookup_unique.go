@@ -71,7 +71,7 @@ func (sc *Scanner) guessRow(ctx context.Context, a *plan.Access) (object.ID, err
 // resolveByRowHint returns the row that a local attempt should read for an index entry, or "" if the entry must be read.
 func (sc *Scanner) resolveByRowHint(ctx context.Context, a *plan.Access, n *globalindex.Index, entry object.ID) (object.ID, error) {
 	direct := sc.attempt.access == a
-	if !direct && !(sc.attempt.homeSnapshot && sc.usesRowHint(a)) {
+	if !direct && !((sc.attempt.homeSnapshot || sc.local != nil) && sc.usesRowHint(a)) {
 		return "", nil
 	}
 	id := sc.hintedRow(a, entry)

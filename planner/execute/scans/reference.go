@@ -43,6 +43,9 @@ func (sc *Scanner) readsOnlyCopies() bool {
 // localPartition chooses the partition whose copies the statement reads. It prefers one that the transaction already
 // uses, and then one that this node leads.
 func (sc *Scanner) localPartition() object.PartitionID {
+	if sc.local != nil {
+		return sc.local.partition
+	}
 	svc := sc.svc
 	var readable []object.PartitionID
 	if sc.Snapshot != nil {

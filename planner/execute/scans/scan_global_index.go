@@ -75,7 +75,7 @@ func (sc *Scanner) PrefersFollowerSnapshot() bool {
 
 // objectsBy resolves a single access path, ignoring a.Or.
 func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, error) {
-	if a.Entries == nil || sc.Tx == nil && sc.Snapshot == nil && sc.attempt.access != a || sc.Tx != nil && sc.Tx.Deferred.Pending(a.Index.OID) {
+	if a.Entries == nil || sc.Tx == nil && sc.Snapshot == nil && sc.local == nil && sc.attempt.access != a || sc.Tx != nil && sc.Tx.Deferred.Pending(a.Index.OID) {
 		return a.Resolve(&sc.Env)
 	}
 	ctx, ok := sc.Env.Interrupt.(context.Context)
@@ -114,6 +114,8 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 			}
 			return a.Resolve(&sc.Env)
 		}
+	case sc.local != nil:
+		existing, err = sc.local.readByIDs(ctx, entries, n.RowColumns(), named.IDs)
 	case sc.Snapshot == nil && sc.defersSnapshot():
 		existing, err = sc.findInPlacementGroup(ctx, n, named.IDs)
 	case sc.SnapshotOf(entries) != nil:
@@ -229,6 +231,9 @@ func (sc *Scanner) findInPlacementGroup(ctx context.Context, n *globalindex.Inde
 
 // ReadInSnapshot is like ReadByIDs, but reads the statement's snapshot. Empty ids are ignored.
 func (sc *Scanner) ReadInSnapshot(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID) (map[object.ID][]datum.Datum, error) {
+	if sc.local != nil {
+		return sc.local.readByIDs(ctx, t, columns, ids)
+	}
 	ids = slices.Compact(slices.Sorted(slices.Values(ids)))
 	if ids = slices.DeleteFunc(ids, func(id object.ID) bool { return id == "" }); len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil

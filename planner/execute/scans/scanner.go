@@ -36,7 +36,9 @@ type scanState struct {
 	readsOriginals, needsCopies bool
 
 	attempt localAttempt
-	direct  directRows // see TryDirect
+	direct  directRows  // see TryDirect
+	result  programRows // see TryProgram
+	local   *programRun // not nil while a program runs
 	locking lockingReader
 	// snapshotRevisions caches the revisions that rows have in the snapshot of a REPEATABLE READ transaction.
 	snapshotRevisions map[object.ID]object.Revision
@@ -72,6 +74,9 @@ func (sc *Scanner) NoteAccess(t *catalog.Table, objects *plan.ResolvedKeys) {
 
 // OpenSource implements operator.Sources. It opens a plan stage that reads from a data source.
 func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
+	if sc.local != nil {
+		return sc.local.program.Compute(s)
+	}
 	switch s := s.(type) {
 	case *plan.Scan:
 		if s == sc.direct.scan {
@@ -294,8 +299,11 @@ func (sc *Scanner) readUnderLocks(ctx context.Context, t *catalog.Table, columns
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}
+	if sc.local != nil { // a program must read nothing but its state
+		return nil, command.ErrDeclined
+	}
 	if len(ids) == 1 && sc.mayReadDirectly(t) {
-		if found, err := sc.readOneDirectly(ctx, t, columns, ids[0], mode); !errors.Is(err, errDeclined) {
+		if found, err := sc.readOneDirectly(ctx, t, columns, ids[0], mode); !errors.Is(err, command.ErrDeclined) {
 			return found, err
 		}
 	}

@@ -57,6 +57,8 @@ type Service struct {
 	hints   groupHints
 
 	referenceReads atomic.Int64 // reads and foreign key checks that used a copy of a reference table
+
+	programs, programsDeclined atomic.Int64 // queries that have run as programs, and those that tried to
 }
 
 // NewService returns a service that sends its requests through router.
@@ -68,7 +70,11 @@ func NewService(cfg Config, router *routing.Router, deps Dependencies) *Service 
 
 // Counters returns the service's counters since it was created.
 func (svc *Service) Counters() []status.Counter {
-	return append(svc.hints.counters(), status.Counter{Name: "reference_reads", Value: svc.referenceReads.Load()})
+	return append(svc.hints.counters(),
+		status.Counter{Name: "reference_reads", Value: svc.referenceReads.Load()},
+		status.Counter{Name: "programs_run", Value: svc.programs.Load()},
+		status.Counter{Name: "programs_declined", Value: svc.programsDeclined.Load()},
+	)
 }
 
 // GroupTraffic returns the placement groups that this node's clients access most often, in no particular order.

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"strconv"
+	"sync/atomic"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -154,6 +155,8 @@ type Query struct {
 	// Positions is set if the query belongs to a cursor. Each row then has extra primary key columns after the
 	// result columns, and Positions says where each table's key starts.
 	Positions []CursorPosition
+	// Programs holds the programs that the executor has compiled from the query.
+	Programs atomic.Value
 }
 
 // CursorPosition identifies the table row that a cursor's row comes from.

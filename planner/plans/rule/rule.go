@@ -111,6 +111,7 @@ const (
 	CacheResult     // a correlated subquery or LATERAL item is not run again for the same arguments
 	HashSubquery    // the rows of an uncorrelated IN subquery are hashed
 	DirectExecution // a statement on one key calls a leader on this node; see also ssmr.direct_execution
+	Program         // a short query runs as a program on a replica of this node; see also ssmr.direct_execution
 	HomePartition   // a scan asks only the partition that normally has its rows
 	LocalAttempt    // a statement first runs in a guessed placement group
 	GroupHint       // the placement group of a primary key is guessed
@@ -213,6 +214,7 @@ var names = [count]string{
 	CacheResult:            "CacheResult",
 	HashSubquery:           "HashSubquery",
 	DirectExecution:        "DirectExecution",
+	Program:                "Program",
 	HomePartition:          "HomePartition",
 	LocalAttempt:           "LocalAttempt",
 	GroupHint:              "GroupHint",

@@ -28,7 +28,7 @@ func (ss *Settings) rules() rule.Set {
 		s = s.Without(rule.HashJoin)
 	}
 	if get("ssmr.direct_execution") == "off" {
-		s = s.Without(rule.DirectExecution)
+		s = s.Without(rule.DirectExecution).Without(rule.Program)
 	}
 	return s
 }

@@ -107,6 +107,8 @@ var sections = []struct {
 		{"ssmr_lock_escalations_total", counter, "", "Times that a transaction of this node had too many row locks, and replaced them by range locks.", fromCounter("lock_escalations")},
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
 		{"ssmr_direct_requests_total", counter, "", "Reads and writes of one row that ran directly, because this node leads the row's partition.", fromCounter("direct_requests")},
+		{"ssmr_programs_total", counter, "", "Queries that ran as a program on one of this node's replicas.", fromCounter("programs_run")},
+		{"ssmr_programs_declined_total", counter, "", "Queries that began as a program, and ran again on the general path.", fromCounter("programs_declined")},
 		{"ssmr_group_work_evictions_total", counter, "", "Placement groups whose cumulative work this node has forgotten, because it counts too many.", fromCounter("group_work_evictions")},
 		{"ssmr_group_limit_delays_total", counter, "", "Statements that waited on this node for the rate limit of a placement group.", fromCounter("group_limit_delays")},
 		{"ssmr_group_limit_rejections_total", counter, "", "Statements that failed on this node because of the size limit of a placement group.", fromCounter("group_limit_rejections")},

@@ -75,6 +75,15 @@ func (w *Cluster) ReadDirect(ctx context.Context, p object.PartitionID, d *comma
 	return !w.hasHook() && w.withheld().reject(p, d.Table) == nil && w.Client.ReadDirect(ctx, p, d)
 }
 
+// PinLocal declines if a test intervenes in calls or withholds any descriptor.
+func (w *Cluster) PinLocal(ctx context.Context, p object.PartitionID) command.LocalState {
+	if w.hasHook() || len(w.withheld()) > 0 {
+		return nil
+	}
+	w.reached.add(p)
+	return w.Client.PinLocal(ctx, p)
+}
+
 // EvaluateDirect declines in the same cases as ReadDirect.
 func (w *Cluster) EvaluateDirect(ctx context.Context, p object.PartitionID, e *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant) {
 	if w.hasHook() || w.withheld().reject(p, e.Write.Table) != nil {
@@ -92,6 +101,9 @@ type Indirect struct{ txn.Partitions }
 func (Indirect) ReadDirect(context.Context, object.PartitionID, *command.DirectRead) bool {
 	return false
 }
+
+// PinLocal implements routing.Partitions.
+func (Indirect) PinLocal(context.Context, object.PartitionID) command.LocalState { return nil }
 
 // EvaluateDirect implements routing.Partitions.
 func (Indirect) EvaluateDirect(context.Context, object.PartitionID, *command.EvaluateRequest) (*command.EvaluateResult, command.LockGrant) {
