@@ -133,7 +133,7 @@
 //	ssmr.move_rate         maximum objects per second for MOVE; 0 means no limit
 //	ssmr.ordered_sequences on treats every sequence as ordered
 //	ssmr.delegation        auto, off or always: whether statements run on the node that has their rows
-//	ssmr.direct_execution  whether statements on one key run directly at a leader on this node
+//	ssmr.direct_execution  whether short statements run directly on a replica of this node
 //	ssmr.confine_code      on makes a superuser's statements call functions as the owner of their table
 //	ssmr.tenant            the key of the only tenant whose rows statements see and write
 //	ssmr.tenant_group      the name of the placement groups that are the tenants

@@ -38,8 +38,8 @@
 // attempts in a guessed placement group, constraint.Writer for index entries and referential actions, and move.Source for
 // the rows that MOVE selects.
 //
-// The other subpackages serve the layers. For example, operator has joins, sorts and aggregation, rwset has the read/write
-// set, changelist has the format of the changes that replication streams send, trigger decides which triggers fire, and
+// The other subpackages serve the layers. For example, operator has joins, sorts and aggregation, program compiles short
+// queries, rwset has the read/write set, changelist has the format of the changes that replication streams send, trigger decides which triggers fire, and
 // recording samples the commands of transactions. tests/imports/layers_test.go gives the order of all of them. DESIGN.md has
 // the invariants of features that span several layers.
 //

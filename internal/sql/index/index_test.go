@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,4 +138,28 @@ func FuzzRange(f *testing.F) {
 			t.Errorf("%q is not in [%q, %q)", entry, from, to)
 		}
 	})
+}
+
+// A lookup skips the entries with unknown keys only if no row can have one.
+func TestAlwaysKnown(t *testing.T) {
+	with := func(c catalog.Column) *catalog.Table {
+		return &catalog.Table{Columns: append(slices.Clip(table.Columns), c)}
+	}
+	for _, c := range []struct {
+		what string
+		t    *catalog.Table
+		key  expr.Expr
+		want bool
+	}{
+		{"text", table, column(0), true},
+		{"an integer", table, column(2), true},
+		{"a numeric, which may be too large", table, column(1), false},
+		{"an expression", table, function(t, "lower", column(0)), false},
+		{"a table with a row value", with(catalog.Column{Type: datum.Record}), column(2), false},
+		{"a table with a dropped column", with(catalog.Column{Type: datum.Int4, Dropped: true}), column(2), false},
+	} {
+		if got := New(c.t, on(c.key)).AlwaysKnown; got != c.want {
+			t.Errorf("%s: AlwaysKnown is %v, want %v", c.what, got, c.want)
+		}
+	}
 }

@@ -1,5 +1,6 @@
 // Package reads serves the requests that run concurrently with a partition's apply goroutine: queries, dry runs of
-// a Write, and validation of a transaction's read set. A PinnedState lets several requests share one snapshot.
+// a Write, and validation of a transaction's read set. A PinnedState lets several requests share one snapshot. A
+// LocalState does the same for the scans of a program on this node, which need no encoding and no chunks.
 //
 // Every request has three steps:
 //

@@ -144,7 +144,7 @@ var byKey = index([]Setting{
 	{Name: catalog.QuotaSetting, kind: intSetting, context: roleContext, Boot: "50", max: 100, Description: "Sets the percentage of the catalog's capacity that the role may use."},
 	{Name: ConfineCode, kind: boolSetting, Boot: "off", Description: "Makes a superuser's statements call functions as the owner of their table."},
 	{Name: "ssmr.delegation", kind: enumSetting, Boot: "auto", options: []string{"auto", "off", "always"}, Description: "Whether a statement runs on the node that has its rows."},
-	{Name: "ssmr.direct_execution", kind: boolSetting, Boot: "on", Description: "Whether a statement on one key runs directly if this node leads its partition."},
+	{Name: "ssmr.direct_execution", kind: boolSetting, Boot: "on", Description: "Whether short statements run directly on a replica of this node."},
 	{Name: "ssmr.hint", Description: "Sets a text that is passed to placement policies."},
 	{Name: "ssmr.max_staleness", kind: intSetting, Boot: "10000", unit: "ms", min: 1, max: maxInt, Description: "Sets the maximum age of the data that a stale read may return."},
 	{Name: "ssmr.move_rate", kind: intSetting, Boot: "0", max: maxInt, Description: "Sets the maximum number of objects that MOVE moves per second; 0 means no limit."},

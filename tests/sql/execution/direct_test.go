@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/ssmr/ssmr/internal/testhooks/testrand"
@@ -144,7 +143,7 @@ func TestDirectExecutionMatchesGeneralPath(t *testing.T) {
 }
 
 func randomShopStatement(random *rand.Rand) string {
-	statements := []string{
+	return randomStatementOf(random, []string{
 		"SELECT * FROM shop WHERE id = #",
 		"SELECT * FROM product WHERE id = #",
 		"SELECT * FROM product WHERE code = 'c#' LIMIT 1",
@@ -159,10 +158,5 @@ func randomShopStatement(random *rand.Rand) string {
 		"UPDATE product SET id = # WHERE id = # RETURNING *",
 		"DELETE FROM product WHERE id = # AND stock < # RETURNING *",
 		"DELETE FROM shop WHERE id = # RETURNING *",
-	}
-	sql := statements[random.IntN(len(statements))]
-	for strings.Contains(sql, "#") {
-		sql = strings.Replace(sql, "#", strconv.Itoa(random.IntN(10)), 1)
-	}
-	return sql
+	})
 }

@@ -55,6 +55,7 @@ func testStatementCosts(t *testing.T) {
 		{"SELECT * FROM item WHERE account = $1", cost{1, 0, 190}},
 		{"SELECT * FROM item WHERE id > $1 ORDER BY id LIMIT 10", cost{1, 0, 142}},
 		{"SELECT email, title FROM item i JOIN account a ON a.id = i.account WHERE i.id = $1", cost{2, 0, 238}},
+		{"SELECT count(*) FROM account a JOIN item i ON i.account = a.id WHERE a.id BETWEEN $1 AND $1 + 2", cost{2, 0, 1}},
 		{"INSERT INTO event VALUES ($1, 0)", cost{1, 1, 112}},
 		{"INSERT INTO event VALUES ($1, 0) ON CONFLICT (id) DO UPDATE SET n = event.n + 1", cost{1, 1, 124}},
 		{"UPDATE event SET n = n + 1 WHERE id = $1", cost{1, 1, 116}},
