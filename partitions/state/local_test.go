@@ -44,7 +44,9 @@ func (f *fixture) scanLocal(state command.LocalState, o command.LocalObjects) st
 func TestLocalStateDeclinesIntentsOfItsInstant(t *testing.T) {
 	f := loaded(t, 2)
 	all := command.LocalObjects{Spans: wholeTable(staticTable)}
-	byID := func(id int) command.LocalObjects { return command.LocalObjects{IDs: []object.ID{idOf(staticTable, id)}} }
+	byID := func(id int) command.LocalObjects {
+		return command.LocalObjects{IDs: []object.ID{idOf(staticTable, id)}}
+	}
 	earlier := f.pinLocal()
 	f.do(prep(tx(1), two, create(staticTable, 5, 5, 0)))
 	prepared := f.pinLocal()

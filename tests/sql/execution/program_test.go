@@ -59,6 +59,10 @@ func TestShortQueriesRunAsPrograms(t *testing.T) {
 	forEachBoardLayout(t, func(t *testing.T, placed bool) {
 		s := startNode(t)
 		s.createBoards(placed)
+		// With only three teams, some plans would read the cards of all of them.
+		s.exec(`INSERT INTO team SELECT generate_series(100, 199); INSERT INTO board SELECT g, g / 2 FROM generate_series(200, 399) g;
+			INSERT INTO card SELECT g, g / 3, 1, g % 3 FROM generate_series(600, 1199) g`)
+		s.exec("ANALYZE")
 		s.exec(`CREATE FUNCTION points_of(b int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN (SELECT sum(points) FROM card WHERE board = b); END $$;
 			PREPARE titles (int) AS SELECT title FROM card WHERE board = $1 ORDER BY id`)
 		observer := s.another()
@@ -177,8 +181,8 @@ var boardWrites = []string{
 	"UPDATE board SET team = 1 + # % 3 WHERE id = #",
 	"UPDATE board SET slug = 'b#' WHERE id = #",
 	"DELETE FROM card WHERE board = # AND points < #",
-	"MOVE team WHERE id = 1 + # % 3 TO PARTITION 1",
-	"MOVE team WHERE id = 1 + # % 3 TO PARTITION 2",
+	"MOVE GROUP team WHERE id = 1 + # % 3 TO PARTITION 1",
+	"MOVE GROUP team WHERE id = 1 + # % 3 TO PARTITION 2",
 }
 
 var boardQueries = []string{
@@ -243,7 +247,7 @@ func TestProgramsReadOneCurrentState(t *testing.T) {
 				acknowledged.Add(1)
 				check(writer)
 				if placed && i%8 == 0 {
-					writer.exec(fmt.Sprintf("MOVE team WHERE id = 1 TO PARTITION %d", 1+i/8%2))
+					writer.exec(fmt.Sprintf("MOVE GROUP team WHERE id = 1 TO PARTITION %d", 1+i/8%2))
 				}
 			}
 		})
