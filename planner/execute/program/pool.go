@@ -19,7 +19,7 @@ type Pool struct {
 	skips    atomic.Int32 // the number of executions that will not try a program
 }
 
-// PoolOf returns the pool of a plan, or nil if the plan is not a query that only reads tables.
+// PoolOf returns the pool of a plan, or nil if the plan does not run as a program.
 func PoolOf(p *plan.Plan) *Pool {
 	query, ok := p.Root.(*plan.Query)
 	if !ok {
@@ -27,7 +27,7 @@ func PoolOf(p *plan.Plan) *Pool {
 	}
 	pool, known := query.Programs.Load().(*Pool)
 	if !known {
-		if onlyReads(p, query) {
+		if onlyReads(p, query) && p.SingleKeyScan() == nil { // a read of one key needs no snapshot
 			pool = &Pool{query: query}
 		}
 		query.Programs.Store(pool)

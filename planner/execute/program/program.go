@@ -61,6 +61,7 @@ func (p *Program) Run(run *operator.Runtime, tables Tables) error {
 	run.Program = p
 	err := cmp.Or(p.root(), p.failure, p.env.Spend(1)) // an interrupted comparison returns no error itself
 	run.Program, p.env.Row = nil, nil
+	p.env.Yield()
 	run.Values.Release()
 	if err != nil {
 		_ = run.Held.Add(context.Background(), -p.charged) // releasing memory cannot fail

@@ -76,6 +76,7 @@ func (sc *Scanner) TryProgram(ctx context.Context) bool {
 	if err != nil {
 		r.program.Close()
 		sc.Reset()
+		sc.Meter.Forget() // the general path must pass the rate limit itself
 		sc.Env.Params, *sc.Locality() = params, locality
 		sc.svc.programsDeclined.Add(1)
 		return false

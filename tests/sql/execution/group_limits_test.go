@@ -225,6 +225,15 @@ func testRateLimitDelays(t *testing.T) {
 		wantDelay(sql, 4)
 	}
 
+	for _, delegation := range []string{"off", "always"} { // a delegate's program must not admit the query and then decline
+		time.Sleep(time.Minute)
+		s.exec("SET ssmr.delegation = " + delegation)
+		wantDelay(scanLines(1), 0)
+		wantDelay("SELECT count(n) FROM line WHERE account = 1 AND id < 5", 4)
+		s.exec("RESET ALL")
+	}
+	time.Sleep(time.Minute)
+
 	// A delayed statement holds no lock, and can be canceled.
 	const update = "UPDATE line SET n = 0 WHERE account = 1 AND id = 2"
 	for _, delegation := range []string{"off", "always"} {
