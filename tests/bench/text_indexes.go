@@ -19,8 +19,8 @@ func runTextIndexes(r *reporter, o options) {
 	systems[1] = startCluster(r, o, "")
 	runs := [2]func(string) time.Duration{connectTimed(r, systems[0], queryTimeout), connectTimed(r, systems[1], queryTimeout)}
 	microsPerRow := func(i int, build string) float64 {
-		runs[i](`DROP TABLE IF EXISTS word; CREATE TABLE word (id bigint PRIMARY KEY, w text COLLATE "en-US-x-icu", payload text)`)
-		runs[i](fmt.Sprintf("INSERT INTO word SELECT g, left(md5(g::text), 20), repeat('x', 80) FROM generate_series(1, %d) g", rows))
+		runs[i](`DROP TABLE IF EXISTS word; CREATE TABLE word (id bigint PRIMARY KEY, w text COLLATE "en-US-x-icu", payload text, email text)`)
+		runs[i](fmt.Sprintf("INSERT INTO word SELECT g, left(md5(g::text), 20), repeat('x', 60), left(md5(g::text), 20) FROM generate_series(1, %d) g", rows))
 		runs[i]("VACUUM ANALYZE word")
 		before := settledProcessorTime(systems[i])
 		runs[i](build)
@@ -31,6 +31,7 @@ func runTextIndexes(r *reporter, o options) {
 	for _, build := range []struct{ name, sql string }{
 		{"byte order", `CREATE INDEX ON word (w COLLATE "C")`},
 		{"expression", `CREATE INDEX ON word (lower(w) COLLATE "C")`},
+		{"lower case", "CREATE INDEX ON word (lower(email))"},
 		{"collated", "CREATE INDEX ON word (w)"},
 		{"collated, concurrently", "CREATE INDEX CONCURRENTLY ON word (w)"},
 		{"collated, transaction", "BEGIN; CREATE INDEX ON word (w); COMMIT"},

@@ -145,8 +145,14 @@ func MayHaveEntries(x *catalog.Index) bool {
 	return x.Inverted || (x.Method == "btree" || x.Method == "hash") && !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return !ordered(k.Type) })
 }
 
-// NeedsColumn reports whether a key or predicate needs a value column, because partitions cannot compute it for every row.
-func NeedsColumn(c *catalog.StoredExpr) bool { return new(Index).predicate(c) == nil }
+// PredicateNeedsColumn reports whether a predicate needs a value column, because partitions cannot compute it for every row.
+func PredicateNeedsColumn(c *catalog.StoredExpr) bool { return new(Index).predicate(c) == nil }
+
+// KeyNeedsColumn is like PredicateNeedsColumn, for a key of an index that is not inverted.
+func KeyNeedsColumn(c *catalog.StoredExpr) bool {
+	k := new(Index).expressionKey(c)
+	return k.Expr == nil || k.document != nil || k.fold != nil && !k.unicode
+}
 
 // MayFoldUnicode reports whether catalog.IndexKey.FoldsUnicode has an effect on a key of an index that is not inverted.
 func MayFoldUnicode(k *catalog.IndexKey) bool {
@@ -175,8 +181,8 @@ func ordered(t datum.Type) bool {
 // no known bound.
 //
 // lower() and upper() are exceptions, because only the first MaxBytes of their results are needed. So are the fields of a jsonb, at
-// the price of Unknown entries for large documents. Only unique indexes and the indexes of release 0.1.0 depend on these
-// exceptions. Other indexes have value columns.
+// the price of Unknown entries for large documents. A non-unique index uses a value column instead of an exception that has
+// Unknown entries, unless it is from release 0.1.0.
 func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {

@@ -295,6 +295,26 @@ func testExpressionIndexesServeAllRows(t *testing.T) {
 	s.want("SELECT * FROM ssmr.check_table('t')", "")
 }
 
+func TestIndexOnLowerCaseUpdatesNoRow(t *testing.T) {
+	testcluster.Run(t, func(t *testing.T) {
+		s := startNode(t)
+		s.exec("CREATE TABLE t (id int PRIMARY KEY, email varchar(80)); INSERT INTO t SELECT g, 'ZOË' || g FROM generate_series(1, 1000) g")
+		const versions = "SELECT string_agg(DISTINCT xmin::text, ',') FROM t"
+		before := s.exec(versions)
+		s.exec("CREATE INDEX lower ON t (lower(email)); CREATE INDEX upper ON t (upper(email::text))")
+		s.awaitIndexBuilds()
+		s.want(versions, before)
+		s.exec("UPDATE t SET email = 'Åsa' WHERE id = 9")
+		s.wantLookup(selectIDs+"lower(email) = 'zoë7'", "7", "lower", 1)
+		s.wantLookup(selectIDs+"upper(email) = 'ÅSA'", "9", "upper", 1)
+
+		s.exec(`ALTER TABLE t ALTER email TYPE text COLLATE "C"`) // partitions cannot fold such keys
+		s.awaitIndexBuilds()
+		s.wantLookup(selectIDs+"lower(email) = 'zoË7'", "7", "lower", 1)
+		s.want("SELECT * FROM ssmr.check_table('t')", "")
+	})
+}
+
 func TestIndexesFoldNonASCIIKeys(t *testing.T) { testcluster.Run(t, testIndexesFoldNonASCIIKeys) }
 
 // Unique indexes and citext keys have no value columns, so partitions convert the case themselves.

@@ -36,7 +36,7 @@ func (d *Builder) chooseIndexStorage(x *catalog.Index) error {
 		return nil
 	}
 	costly := d.indexCost() > index.MaxNodes // value columns cost the partitions nothing
-	if where != nil && (costly || x.WhereColumn != 0 || index.NeedsColumn(x.Where) || mayDivideByZero(where)) {
+	if where != nil && (costly || x.WhereColumn != 0 || index.PredicateNeedsColumn(x.Where) || mayDivideByZero(where)) {
 		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (d *Builder) chooseIndexStorage(x *catalog.Index) error {
 		if value == nil {
 			continue
 		}
-		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.NeedsColumn(k.Value) || mayDivideByZero(value); !stored {
+		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.KeyNeedsColumn(k.Value) || mayDivideByZero(value); !stored {
 			continue
 		}
 		if where != nil { // the key may fail for rows that are not in the index
@@ -175,7 +175,7 @@ func (d *Builder) setValueColumn(x *catalog.Index, column *int, value expr.Expr,
 // expression has changed.
 func (a *Alterer) refreshIndexStorage(column int) error {
 	for i := range a.Table.Indexes {
-		if x := &a.Table.Indexes[i]; (x.Inverted || x.ValueColumns() != nil) && slices.Contains(x.Reads, column) {
+		if x := &a.Table.Indexes[i]; slices.Contains(x.Reads, column) && (x.Inverted || x.ValueColumns() != nil || slices.ContainsFunc(x.Keys, needsColumn)) {
 			if err := a.chooseIndexStorage(x); err != nil {
 				return err
 			}
@@ -195,10 +195,12 @@ func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) b
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
 func lacksValueColumn(t *catalog.Table, x *catalog.Index) bool {
-	lacks := func(k catalog.IndexKey) bool {
-		return k.Value != nil && k.ValueColumn == 0 && index.NeedsColumn(k.Value)
-	}
-	return !x.Global() && slices.ContainsFunc(x.Keys, lacks) && index.New(t, x) != nil
+	return !x.Global() && slices.ContainsFunc(x.Keys, needsColumn) && index.New(t, x) != nil
+}
+
+// needsColumn reports whether a key has no value column, although partitions cannot compute it for every row.
+func needsColumn(k catalog.IndexKey) bool {
+	return k.Value != nil && k.ValueColumn == 0 && index.KeyNeedsColumn(k.Value)
 }
 
 // hasUnfrozenExprs reports whether the expressions of x call a user-defined function or compare collated strings.
