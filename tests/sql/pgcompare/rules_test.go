@@ -28,6 +28,14 @@ var ruleSources = []struct {
 	{"compositions", checkCompositions},
 }
 
+type ruleCluster struct {
+	nodes     int
+	placement string
+}
+
+// With the placement auto, all tables are in one partition, so most queries run as programs on its leader or a follower.
+var ruleClusters = []ruleCluster{{1, "hash"}, {6, "hash"}, {3, "auto"}}
+
 // TestRulesChangeNoResult checks that generated statements have the same rows, errors and effects without any optimization, with
 // all of them, and with a random subset; see package rule. It also checks that every rule has fired. It does not need PostgreSQL.
 func TestRulesChangeNoResult(t *testing.T) {
@@ -36,19 +44,19 @@ func TestRulesChangeNoResult(t *testing.T) {
 	for _, r := range rule.All() {
 		before[r] = r.Firings()
 	}
-	sizes, subtests := []int{1, 6}, 0
-	for _, nodes := range sizes {
+	subtests := 0
+	for _, c := range ruleClusters {
 		for i, source := range ruleSources {
-			t.Run(fmt.Sprintf("%s/nodes=%d", source.name, nodes), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s/nodes=%d,%s", source.name, c.nodes, c.placement), func(t *testing.T) {
 				subtests++
 				for round := range *ruleRounds {
-					random := rand.New(rand.NewPCG(seed, uint64(round<<16|nodes<<8|i)))
-					runRuleRound(t, nodes, ruleOracle{random: random, round: round}, source.check)
+					random := rand.New(rand.NewPCG(seed, uint64(round<<16|c.nodes<<8|i)))
+					runRuleRound(t, c, ruleOracle{random: random, round: round}, source.check)
 				}
 			})
 		}
 	}
-	if subtests < len(sizes)*len(ruleSources) || t.Failed() {
+	if subtests < len(ruleClusters)*len(ruleSources) || t.Failed() {
 		return
 	}
 	for _, r := range rule.All() {
@@ -59,10 +67,10 @@ func TestRulesChangeNoResult(t *testing.T) {
 }
 
 // runRuleRound runs one round on a new cluster. The nodes are in this process, so that the test sees which rules fire.
-func runRuleRound(t *testing.T, nodes int, o ruleOracle, check func(*ruleOracle)) {
+func runRuleRound(t *testing.T, cluster ruleCluster, o ruleOracle, check func(*ruleOracle)) {
 	testcluster.Run(t, func(t *testing.T) {
-		c := testcluster.Start(t, nodes, harness.Hash)
-		o.t, o.conn = t, harness.Connect(t, c.Nodes[o.random.IntN(nodes)]).PgConn()
+		c := testcluster.Start(t, cluster.nodes, "--default-placement", cluster.placement)
+		o.t, o.conn = t, harness.Connect(t, c.Nodes[o.random.IntN(cluster.nodes)]).PgConn()
 		check(&o)
 		t.Logf("checked %d statements", o.checked)
 	})
