@@ -59,7 +59,8 @@ func (p *Program) Run(run *operator.Runtime, tables Tables) error {
 	p.execution = execution{run: run, env: run.Env, tables: tables, rowsLeft: maxRows, bytesLeft: min(maxBytes, run.WorkMem)}
 	p.at = 0
 	run.Program = p
-	err := cmp.Or(p.root(), p.failure, p.env.Spend(1)) // an interrupted comparison returns no error itself
+	err := p.root()
+	err = cmp.Or(err, p.failure, p.env.Spend(1)) // an interrupted comparison returns no error itself
 	run.Program, p.env.Row = nil, nil
 	p.env.Yield()
 	run.Values.Release()
