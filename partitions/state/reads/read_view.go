@@ -99,7 +99,7 @@ func (c *readView) pinState(space *storage.Space, points int) (err error) {
 	c.snap.ReuseIterators()
 	// The snapshot contains everything that was published before it was taken.
 	c.schema, err = c.m.schemaOf(c.snap, c.latest.hidden)
-	// If no batch was committed or published meanwhile, the snapshot contains nothing else, and the schema is not newer.
+	// The schema describes exactly this snapshot if no batch was committed or published in the meantime.
 	c.exactSchema = seq%2 == 0 && c.m.publishSeq.Load() == seq
 	return err
 }
