@@ -92,6 +92,7 @@ planted:
 race-rest:
 	$(GO) build -race ./server
 	$(RUN) -concurrent -except '$(CORE)' $(SOURCES) -- -race -short -parallel 2
+	$(GO) test -C plugins/placement -race ./...
 
 # Tests that need other programs or the network.
 integration:

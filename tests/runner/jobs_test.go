@@ -20,6 +20,8 @@ func TestJobs(t *testing.T) {
 		"go.mod":                "module " + strings.TrimSuffix(module, "/"),
 		"broken/a_test.go":      test("slow", "TestBroken(t *testing.T) { missing() }"),
 		"exits/a_test.go":       test("slow", "TestExits(t *testing.T) { os.Exit(3) }"),
+		"nested/go.mod":         "module nested",
+		"nested/a_test.go":      test("slow", "TestOtherModule(t *testing.T) {}"),
 		"tests/fault/a_test.go": test("!other", "TestUntagged(t *testing.T) { t.Fail() }"),
 		"tests/fault/b_test.go": test("slow",
 			`TestPasses(t *testing.T) { t.Log("noise") }`,

@@ -25,13 +25,14 @@ type goFile struct {
 	text      []byte
 }
 
-// goFiles returns the Go files below the working directory, except in the directories that the go command ignores.
+// goFiles returns the Go files below the working directory, except in the directories that the go command ignores, and in
+// other modules.
 func goFiles() (files []goFile, err error) {
 	err = filepath.WalkDir(".", func(path string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
-		case e.IsDir() && path != "." && (e.Name() == "testdata" || strings.ContainsAny(e.Name()[:1], "._")):
+		case e.IsDir() && path != "." && (e.Name() == "testdata" || strings.ContainsAny(e.Name()[:1], "._") || isModule(path)):
 			return filepath.SkipDir
 		case !e.IsDir() && strings.HasSuffix(path, ".go"):
 			text, err := os.ReadFile(path)
@@ -41,6 +42,11 @@ func goFiles() (files []goFile, err error) {
 		return nil
 	})
 	return files, err
+}
+
+func isModule(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "go.mod"))
+	return err == nil
 }
 
 // builtWith reports whether the file is part of a build with the given tags. A malformed file is, so that the compiler
