@@ -17,6 +17,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/resource/spill"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/partitions"
 	partitionrpc "github.com/ssmr/ssmr/partitions/rpc"
@@ -135,6 +136,9 @@ type sqlParts struct {
 // that has a copy of the catalog waits only briefly for the oracle's leader. After an error nothing is left open. See
 // also datadir.ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
+	if err := collatefn.CheckFrozenKeys(); err != nil {
+		return nil, err
+	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{cfg: cfg, log: cfg.Logger.With("node", string(cfg.Node))}
 	n.life = &lifecycle{started: time.Now(), probes: &n.reports.probes, failed: make(chan error, 1)}

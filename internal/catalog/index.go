@@ -66,8 +66,8 @@ type Index struct {
 	EntrySlot *object.HashSlot `json:"entry_slot,omitempty"`
 	// ReplicaIdentity marks the index of IndexIdentity. It has no meaning while the table has another replica identity.
 	ReplicaIdentity bool `json:"replica_identity,omitempty"`
-	// CollationVersion is the collatefn.Version or PackedVersion of the sort keys in a companion. It is empty for a declared
-	// index.
+	// CollationVersion is the collatefn.Version, PackedVersion or FrozenVersion of the sort keys in a companion. It is empty for a
+	// declared index.
 	CollationVersion string `json:"collation_version,omitempty"`
 	// Phase is set for a global index that is being created or dropped concurrently. It has no meaning without Building.
 	Phase IndexPhase `json:"phase,omitempty"`

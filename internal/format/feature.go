@@ -79,6 +79,12 @@ var ExtendedComposites = Feature{14}
 // UpgradeBarrier adds catalog.Cluster.OldEntries, and the requests with which finalization clears it.
 var UpgradeBarrier = Feature{14}
 
+// FrozenSortKeys makes the partitions compute the sort keys of a collated index. See collatefn.FrozenVersion.
+var FrozenSortKeys = Feature{14}
+
+// RivalLookups adds command.IndexLookup.Rivals.
+var RivalLookups = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -34,6 +34,12 @@ func OfSortKey(x Expr) (_ CollatedText, ok bool) { return collatedText(x, collat
 // OfIndexKey is like OfSortKey for a result of CollatedText.IndexKey.
 func OfIndexKey(x Expr) (_ CollatedText, ok bool) { return collatedText(x, collatefn.IndexKeyOID) }
 
+// IsFrozenKey reports whether x is the result of CollatedText.IndexKey for collatefn.FrozenVersion.
+func IsFrozenKey(x Expr) bool {
+	call, ok := x.(*Call)
+	return ok && call.Fn.ID == collatefn.IndexKeyOID && isConst(call.Args[2]) && call.Args[2].(*Const).Value.Text() == collatefn.FrozenVersion
+}
+
 func collatedText(x Expr, function uint32) (CollatedText, bool) {
 	call, ok := x.(*Call)
 	if !ok || call.Fn.ID != function {

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
+	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/expr/textfn"
 	"github.com/ssmr/ssmr/internal/sql/index/terms"
 )
@@ -43,6 +44,8 @@ const (
 	// cost of each path step into it, in expression nodes.
 	maxDocument = 16 << 10
 	stepNodes   = 48
+	// sortKeyNodes is the cost of a frozen sort key, in expression nodes.
+	sortKeyNodes = 48
 )
 
 // Index computes the entries of one local index. It is immutable.
@@ -58,14 +61,15 @@ type Index struct {
 	AlwaysKnown bool
 }
 
-// keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(). citext keys are stored
-// in lower case.
+// keyExpr computes one index key: an expression, optionally wrapped in lower() or upper(), and then in a sort key. citext
+// keys are stored in lower case.
 type keyExpr struct {
 	expr.Expr
-	fold     func(rune) rune // converts the case of a character; nil for no conversion
-	unicode  bool            // fold applies to non-ASCII text too, which otherwise gets an Unknown entry
-	document *expr.Column    // jsonb column that the key is extracted from; usually nil
-	sortKey  bool            // the value is empty if a node with another collation version wrote the row
+	fold      func(rune) rune       // converts the case of a character; nil for no conversion
+	unicode   bool                  // fold applies to non-ASCII text too, which otherwise gets an Unknown entry
+	document  *expr.Column          // jsonb column that the key is extracted from; usually nil
+	sortKey   bool                  // the value is empty if a node with another collation version wrote the row
+	collation *collatefn.FrozenKeys // replaces the text with its sort key; usually nil
 }
 
 // New returns the Index for x, or nil if x has no local entries. That is the case if x is only global, if MayHaveEntries
@@ -118,7 +122,7 @@ func New(t *catalog.Table, x *catalog.Index) *Index {
 // mayFail reports whether the key may be unknown for some row.
 func (k keyExpr) mayFail() bool {
 	_, plain := k.Expr.(*expr.Column)
-	return !plain || k.fold != nil || k.sortKey || !Exact(k.Type())
+	return !plain || k.fold != nil || k.sortKey || k.collation != nil || !Exact(k.Type())
 }
 
 // mayBeUnreadable reports whether a column can have too many elements to be decoded while the log is applied. If any index reads
@@ -180,14 +184,29 @@ func ordered(t datum.Type) bool {
 // expressionKey prepares an index key that is an expression. The result has a nil Expr if the expression's cost has
 // no known bound.
 //
-// lower() and upper() are exceptions, because only the first MaxBytes of their results are needed. So are the fields of a jsonb, at
-// the price of Unknown entries for large documents. A non-unique index uses a value column instead of an exception that has
-// Unknown entries, unless it is from release 0.1.0.
+// lower(), upper() and frozen sort keys are exceptions, because only the first MaxBytes of their results are needed. So are the fields
+// of a jsonb, at the price of Unknown entries for large documents. A non-unique index uses a value column instead of an exception that
+// has Unknown entries for ordinary values, unless it is from release 0.1.0.
 func (n *Index) expressionKey(c *catalog.StoredExpr) keyExpr {
 	x, err := expr.Decode(c.Expr)
 	if err != nil {
 		return keyExpr{}
 	}
+	text, isSortKey := expr.OfIndexKey(x)
+	if !isSortKey || !expr.IsFrozenKey(x) {
+		return n.foldedKey(x)
+	}
+	if cast, ok := text.Text.(*expr.Cast); ok && cast.Arg.Type().Is(datum.Char) && cast.Typ.Is(datum.Text) { // frozenKey removes the padding
+		text.Text = cast.Arg
+	}
+	k := n.foldedKey(text.Text)
+	k.collation = collatefn.NewFrozenKeys(text.Locale)
+	n.Nodes += sortKeyNodes
+	return k
+}
+
+// foldedKey is expressionKey for an expression that is not a frozen sort key.
+func (n *Index) foldedKey(x expr.Expr) keyExpr {
 	if call, ok := x.(*expr.Call); ok && len(call.Args) == 1 && call.Args[0].Type().Kind() == datum.KindText {
 		rules := textfn.CaseRulesOf(call.Fn.ID) // the variants of a function have the same name
 		switch unicode := rules == textfn.UnicodeCase; {
@@ -268,7 +287,7 @@ func (n *Index) Append(dst []byte, env *expr.Env) (_ []byte, ok bool) {
 		v, known := n.keys[i].value(env)
 		var err error
 		if known {
-			dst, err = datum.AppendKey(dst, v, n.keys[i].Type())
+			dst, err = datum.AppendKey(dst, v, n.keys[i].storedType())
 		}
 		if !known || err != nil {
 			return append(dst[:start], Unknown), true
@@ -305,21 +324,53 @@ func (k *keyExpr) value(env *expr.Env) (v datum.Datum, known bool) {
 		return v, v.Numeric().Coeff.BitLen() <= maxNumericBits
 	case v.Kind() == datum.KindRange:
 		return v, v.MemoryBytes() <= maxRangeBytes
-	case k.fold == nil || v.IsNull():
+	case v.IsNull():
+		return v, true
+	case k.collation != nil:
+		return k.frozenKey(v.Text())
+	case k.fold == nil:
 		return truncateValue(v), true
 	}
+	s, known := k.foldPrefix(v.Text(), MaxBytes)
+	return datum.NewText(s), known
+}
+
+// storedType returns the type of the results of value.
+func (k *keyExpr) storedType() datum.Type {
+	if k.collation != nil {
+		return datum.Bytea
+	}
+	return k.Type()
+}
+
+// frozenKey is value for a key that has a collation.
+func (k *keyExpr) frozenKey(s string) (v datum.Datum, known bool) {
+	if k.Type().Is(datum.Char) {
+		s = strings.TrimRight(s, " ")
+	}
+	if k.fold != nil {
+		if s, known = k.foldPrefix(s, collatefn.MaxFrozenBytes+1); !known {
+			return v, false
+		}
+	}
+	key, known := k.collation.Key(s)
+	return datum.NewBytes(key), known
+}
+
+// foldPrefix converts the case of s, until the result has at least size bytes.
+func (k *keyExpr) foldPrefix(s string, size int) (_ string, known bool) {
 	var b strings.Builder
-	b.Grow(min(len(v.Text()), MaxBytes))
-	for _, r := range v.Text() {
-		if b.Len() >= MaxBytes { // truncate the result, because a character can become shorter
+	b.Grow(min(len(s), size))
+	for _, r := range s {
+		if b.Len() >= size { // truncate the result, because a character can become shorter
 			break
 		}
 		if r >= utf8.RuneSelf && !k.unicode {
-			return v, false
+			return "", false
 		}
 		b.WriteRune(k.fold(r))
 	}
-	return datum.NewText(b.String()), true
+	return b.String(), true
 }
 
 // truncateValue shortens a text or bytea value to MaxBytes.

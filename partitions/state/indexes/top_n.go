@@ -70,9 +70,9 @@ func NewTopN(t *schema.Table, l *command.IndexLookup, keyPrefix []byte, order []
 	keys := t.Desc.Indexes[at].Keys
 	n := &TopN{limit: limit, unordered: len(order) == 0, indexKeys: len(keys)}
 	parts := make([]int, 0, len(keys)+len(t.Desc.PrimaryKey))
-	for _, k := range keys {
+	for i, k := range keys {
 		if k.SortKey {
-			k.Column = k.ValueColumn
+			k.Column = sortKeyColumn(t, i)
 		}
 		parts, n.types = append(parts, k.Column), append(n.types, k.Type)
 	}
@@ -123,14 +123,17 @@ func SortColumn(t *schema.Table, l *command.IndexLookup, x expr.Expr) int {
 		return -1
 	}
 	if at := slices.IndexFunc(t.Desc.Indexes, func(x catalog.Index) bool { return x.OID == l.Index }); at >= 0 {
-		for _, k := range t.Desc.Indexes[at].Keys {
+		for i, k := range t.Desc.Indexes[at].Keys {
 			if stored, ok := k.CollatedText(); ok && stored.Locale == wanted.Locale && stored.Column() == wanted.Column() {
-				return k.ValueColumn
+				return sortKeyColumn(t, i)
 			}
 		}
 	}
 	return -1
 }
+
+// sortKeyColumn returns a number that no column of t has. It stands for the sort key at the given position of an index.
+func sortKeyColumn(t *schema.Table, key int) int { return t.Width + key }
 
 // withSharedPrefix finds the leading parts that have a single value in a span, and excludes the entries with unknown keys.
 func (n *TopN) withSharedPrefix(span command.Span) orderedSpan {

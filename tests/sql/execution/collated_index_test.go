@@ -125,6 +125,27 @@ func testReindexKeepsCurrentCompanion(t *testing.T) {
 	s.want("SELECT _revision FROM t WHERE id = 9", before)
 }
 
+func TestCollatedIndexLeavesRowsAlone(t *testing.T) {
+	testcluster.Run(t, testCollatedIndexLeavesRowsAlone)
+}
+
+func testCollatedIndexLeavesRowsAlone(t *testing.T) {
+	s := startCollatedTest(t)
+	// Neither a character of Unicode 16 nor a long text without letters has a frozen key.
+	for _, table := range []string{"t", "unindexed"} {
+		s.exec("INSERT INTO " + table + ` (id, name, city) VALUES (601, U&'b\+01FAE9', repeat('-', 9000) || 'b'), (602, 'Éz', repeat('ä', 9000))`)
+	}
+	const revisions = "SELECT max(_revision) FROM t"
+	before := s.exec(revisions)
+	for _, key := range []string{"name", "lower(name)", "city", "code"} {
+		s.exec("CREATE INDEX ON t (" + key + ")")
+		s.wantCollatedLookup("SELECT " + key + " FROM t WHERE " + key + " > 'b' ORDER BY 1 LIMIT 9")
+		s.wantCollatedLookup("SELECT " + key + " FROM t ORDER BY 1 DESC NULLS LAST LIMIT 9")
+	}
+	s.want(revisions, before)
+	s.wantConsistent("t")
+}
+
 func TestRecreatedDatabaseHasItsOwnCollation(t *testing.T) {
 	testcluster.Run(t, testRecreatedDatabaseHasItsOwnCollation)
 }

@@ -6,7 +6,7 @@
 //
 // A locale has the order of ICU, or that of glibc if its tag comes from LibcTag. A stored tag keeps its order for good.
 //
-// A sort key is never computed while a log entry is applied, so replicas cannot diverge (see expr.BoundedCost). An index
-// that stores sort keys also stores their Version (see internal/sql/index/DESIGN.md). A new order could still invalidate
-// rows that have passed a CHECK constraint or the predicate of an index, so the tests of this package pin the order.
+// Only FrozenKeys may be used while a log entry is applied, so replicas cannot diverge (see expr.BoundedCost). An index that
+// stores sort keys also stores their version (see internal/sql/index/DESIGN.md). A new order could still invalidate rows that have
+// passed a CHECK constraint or the predicate of an index, so the tests of this package pin the order.
 package collatefn

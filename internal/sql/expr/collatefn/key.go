@@ -26,7 +26,7 @@ const (
 	KeysOID   = 90904
 	ValuesOID = 90905 // collation_values(keys) is the inverse of collation_keys for a value that contains no row
 	// IndexKeyOID is collation_index_key(text, locale, version), which returns a shorter sort key with the same order,
-	// truncated to MaxIndexKeyBytes. The result is empty unless the version is Version or PackedVersion.
+	// truncated to MaxIndexKeyBytes. The result is empty unless Computes accepts the version.
 	IndexKeyOID = 90906
 	// LocaleOID is collation_locale(locale, version), which returns the locale. It fails if the version is not this binary's.
 	LocaleOID = 90907

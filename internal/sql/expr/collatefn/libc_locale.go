@@ -12,7 +12,7 @@ import (
 const libcSuffix = "-x-libc"
 
 // libcRules says how a locale of glibc differs from the common order. Indexes store the resulting keys, so never change the rules
-// of a locale without raising revision.
+// of a locale.
 type libcRules struct {
 	// letters lists the changes of the alphabet, separated by spaces. "n<ñ" makes ñ a letter after n, and "y~ü" makes ü a y with an
 	// accent. A change may continue, as in "z<å~aa<ö".

@@ -14,7 +14,8 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// revision must be raised if sort keys change although the versions of the tables do not. TestVersionPinsKeys fails then.
+// revision must be raised if sort keys change although the versions of the tables do not. TestVersionPinsKeys fails then. The keys
+// of FrozenVersion must not change at all.
 const revision = "1"
 
 // version is a variable only so that a test can link a server with another value.
@@ -29,13 +30,15 @@ func PackedVersion() string { return version + packedSuffix }
 const packedSuffix = "-packed"
 
 // Computes reports whether this binary computes the index keys of the given version.
-func Computes(wanted string) bool { return strings.TrimSuffix(wanted, packedSuffix) == version }
+func Computes(wanted string) bool {
+	return wanted == FrozenVersion || strings.TrimSuffix(wanted, packedSuffix) == version
+}
 
 // MaxIndexKeyBytes is the length at which collation_index_key truncates its result. It must be at least index.MaxBytes,
 // so that the entry of a truncated key is recognized as truncated.
 const MaxIndexKeyBytes = 1024
 
-// indexKey implements collation_index_key. Two zero bytes end the weights, because they sort before every weight.
+// indexKey implements collation_index_key.
 func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (datum.Datum, error) {
 	if !Computes(wanted.Text()) {
 		return datum.NewBytes([]byte{}), nil
@@ -45,36 +48,50 @@ func (c *collators) indexKey(env *sqlfn.Env, v, locale, wanted datum.Datum) (dat
 		return datum.Datum{}, err
 	}
 	var key []byte
-	err = c.withWeights(env, collated, locale, func(weights []byte) {
-		weights = append(weights, 0, 0)
-		if wanted.Text() != version {
-			weights = appendPacked(make([]byte, 0, 256), weights)
-		}
-		key = make([]byte, min(len(weights)+len(v.Text()), MaxIndexKeyBytes))
-		end := copy(key, weights)
-		copy(key[end:], v.Text())
-	})
+	err = c.withWeights(env, collated, locale, func(weights []byte) { key = indexKeyOf(weights, v.Text(), wanted.Text() != version) })
 	return datum.NewBytes(key), err
+}
+
+// indexKeyOf joins the weights of s with s itself. Two zero bytes end the weights, because they sort before every weight.
+func indexKeyOf(weights []byte, s string, packed bool) []byte {
+	weights = append(weights, 0, 0)
+	if packed {
+		weights = appendPacked(make([]byte, 0, 256), weights)
+	}
+	key := make([]byte, min(len(weights)+len(s), MaxIndexKeyBytes))
+	end := copy(key, weights)
+	copy(key[end:], s)
+	return key
 }
 
 // decisivePrefix returns a prefix of the string v that has the same truncated index key. That is all of v, unless the primary
 // weights of its beginning fill the key.
 func (c *collators) decisivePrefix(env *sqlfn.Env, v, locale datum.Datum) (datum.Datum, error) {
-	s, n := v.Text(), shortBytes
-	if len(s) <= n {
+	if len(v.Text()) <= shortBytes {
 		return v, nil
 	}
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	prefix := withText(v, s[:n])
+	prefix := withText(v, shortPrefix(v.Text()))
 	err := c.withWeights(env, prefix, locale, func(weights []byte) {
-		primary, _, _ := bytes.Cut(weights, []byte{0, 0})
-		if len(appendPacked(nil, primary)) >= 2*MaxIndexKeyBytes && len(primary) >= 2*MaxIndexKeyBytes {
+		if fillsKey(weights) {
 			v = prefix
 		}
 	})
 	return v, err
+}
+
+// shortPrefix returns the whole characters in the first shortBytes of s.
+func shortPrefix(s string) string {
+	n := min(len(s), shortBytes)
+	for n > 0 && n < len(s) && !utf8.RuneStart(s[n]) {
+		n--
+	}
+	return s[:n]
+}
+
+// fillsKey reports whether the primary weights alone are far longer than an index key.
+func fillsKey(weights []byte) bool {
+	primary, _, _ := bytes.Cut(weights, []byte{0, 0})
+	return len(appendPacked(nil, primary)) >= 2*MaxIndexKeyBytes && len(primary) >= 2*MaxIndexKeyBytes
 }
 
 // localeOfVersion implements collation_locale.

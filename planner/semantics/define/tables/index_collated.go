@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
@@ -73,12 +74,13 @@ func (d *Builder) addCompanions(reset []object.OID) error {
 			len(t.Indexes) >= maxIndexes || len(t.Columns)+len(x.Keys) >= MaxColumns {
 			continue
 		}
-		keys, err := d.companionKeys(&x)
+		version := companionVersion(d.Binder.Config.Catalog, t, &x)
+		keys, err := companionKeys(d.Binder.Config.Catalog, t, &x, version)
 		if err != nil {
 			return err
 		}
 		t.Indexes = append(t.Indexes, catalog.Index{Name: x.Name, Method: x.Method, Keys: keys, Where: x.Where, Reads: x.Reads,
-			CollationVersion: collatefn.PackedVersion()})
+			CollationVersion: version})
 		companion := &t.Indexes[len(t.Indexes)-1]
 		if err := d.chooseIndexStorage(companion); err != nil {
 			return err
@@ -90,21 +92,40 @@ func (d *Builder) addCompanions(reset []object.OID) error {
 	return nil
 }
 
+// companionVersion returns the collation version of a new companion of x. It is frozen if the partitions can compute all its sort keys.
+// Otherwise they need value columns.
+func companionVersion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) string {
+	keys, err := companionKeys(snap, t, x, collatefn.FrozenVersion)
+	if err != nil || !snap.Cluster.Has(format.FrozenSortKeys) || slices.ContainsFunc(keys, func(k catalog.IndexKey) bool { return k.SortKey && needsColumn(k) }) {
+		return collatefn.PackedVersion()
+	}
+	cost := 0
+	for _, other := range t.Indexes {
+		if n := localEntries(t, other); n != nil && (!other.IsCompanion() || other.Name != x.Name) {
+			cost += n.Nodes
+		}
+	}
+	if n := index.New(t, &catalog.Index{Method: x.Method, Keys: keys}); n != nil && cost+n.Nodes > index.MaxNodes {
+		return collatefn.PackedVersion()
+	}
+	return collatefn.FrozenVersion
+}
+
 // companionKeys returns the keys of x, with sort keys in place of the collated strings.
-func (d *Builder) companionKeys(x *catalog.Index) ([]catalog.IndexKey, error) {
+func companionKeys(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index, version string) ([]catalog.IndexKey, error) {
 	keys := make([]catalog.IndexKey, len(x.Keys))
 	for i, k := range x.Keys {
-		locale := keyLocale(d.Binder.Config.Catalog, d.Table, &k)
+		locale := keyLocale(snap, t, &k)
 		if locale == "" {
 			keys[i] = catalog.IndexKey{Column: k.Column, Value: k.Value, Type: k.Type}
 			continue
 		}
-		value, err := keyExpr(d.Table, &k)
+		value, err := keyExpr(t, &k)
 		if err == nil {
 			value, err = expr.WithoutCollateClauses(value)
 		}
 		if err == nil {
-			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey(collatefn.PackedVersion())
+			value, err = expr.CollatedText{Text: value, Locale: locale}.IndexKey(version)
 		}
 		if err != nil {
 			return nil, err

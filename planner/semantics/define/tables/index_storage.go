@@ -43,7 +43,7 @@ func (d *Builder) chooseIndexStorage(x *catalog.Index) error {
 	}
 	for i, value := range keys {
 		k := &x.Keys[i]
-		if value == nil {
+		if value == nil || expr.IsFrozenKey(value) { // a value column could get keys for characters that are not frozen
 			continue
 		}
 		if stored := costly || x.Inverted || k.ValueColumn != 0 || index.KeyNeedsColumn(k.Value) || mayDivideByZero(value); !stored {
@@ -190,7 +190,7 @@ func (a *Alterer) refreshIndexStorage(column int) error {
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
 	c := t.Companion(x.Name)
 	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(t, x)) ||
-		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.PackedVersion())
+		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.FrozenVersion && c.CollationVersion != companionVersion(snap, t, x))
 }
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
