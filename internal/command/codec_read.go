@@ -103,12 +103,16 @@ func DecodeRead(b []byte) (*Read, error) {
 func appendLookup(dst []byte, l *IndexLookup) []byte {
 	dst = appendSpans(appendUint(dst, uint64(l.Index)), l.Spans)
 	dst = appendUint(dst, uint64(max(l.Order, 0)))
-	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact)|flag(len(l.Terms) > 0, lookupTerms))
+	dst = append(dst, flag(l.Reverse, lookupReverse)|flag(l.Nulls != "", lookupNulls)|flag(l.Exact, lookupExact)|flag(len(l.Terms) > 0, lookupTerms)|
+		flag(len(l.Rivals) > 0, lookupRivals))
 	if l.Nulls != "" {
 		dst = wire.AppendBytes(dst, string(l.Nulls))
 	}
 	if len(l.Terms) > 0 {
 		dst = appendTermLookups(dst, l.Terms)
+	}
+	if len(l.Rivals) > 0 {
+		dst = appendSpans(dst, l.Rivals)
 	}
 	return dst
 }
@@ -119,6 +123,7 @@ const (
 	lookupNulls
 	lookupExact
 	lookupTerms
+	lookupRivals
 )
 
 func (r *reader) lookup() *IndexLookup {
@@ -131,7 +136,10 @@ func (r *reader) lookup() *IndexLookup {
 	if flags&lookupTerms != 0 {
 		l.Terms = r.termLookups()
 	}
-	if flags > lookupReverse|lookupNulls|lookupExact|lookupTerms {
+	if flags&lookupRivals != 0 {
+		l.Rivals = r.spans()
+	}
+	if flags > lookupReverse|lookupNulls|lookupExact|lookupTerms|lookupRivals {
 		r.Reject("unknown index lookup flags")
 	}
 	return l

@@ -24,7 +24,7 @@ func openFormats(t *testing.T, name string) *formattest.File {
 	})
 	// Only an effect that writes nothing encodes the columns that were used.
 	formattest.Use(g, func(int) EffectKind { return EffectNone })
-	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms} })
+	formattest.Skip(g, func(l *IndexLookup) []any { return []any{&l.Terms, &l.Rivals} })
 	formattest.Skip(g, func(c *EvalContext) []any { return []any{&c.ColocatedKey, &c.OwnRevision} })
 	formattest.Skip(g, func(w *Write) []any { return []any{&w.CountsFiltered, &w.NoGrowth} })
 	formattest.Skip(g, func(r *Result) []any { return []any{&r.Filtered} })
@@ -237,6 +237,9 @@ func TestFormatOfReads(t *testing.T) {
 	message(g, "read by terms", uninterrupted(AppendRead), DecodeRead, func(r *Read) {
 		clause := TermClause{Min: 2, Terms: []Term{{Key: "a", Prefix: true}, {Key: "b", Sufficient: true}}}
 		*r = Read{Lookup: &IndexLookup{Index: 3, Terms: []TermLookup{{Index: 3, Clauses: []TermClause{clause}}}}}
+	})
+	message(g, "read with rival lookups", uninterrupted(AppendRead), DecodeRead, func(r *Read) {
+		*r = Read{Lookup: &IndexLookup{Index: 3, Rivals: []Span{TableSpan(4)}}}
 	})
 	formattest.Binary(g, "read with trimmed rows", &Read{Trim: ReadTrim{After: 1001, Columns: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)
 	formattest.Binary(g, "read with unneeded rows", &Read{Unneeded: UnneededRows{Offset: 300, AfterInSpan: 2}}, formattest.Appender(uninterrupted(AppendRead)), DecodeRead)

@@ -112,6 +112,9 @@ type IndexLookup struct {
 	Exact bool
 	// Terms lists lookups in inverted indexes, whose objects are added to those of Spans.
 	Terms []TermLookup
+	// Rivals has the form of Spans, and lists lookups in other indexes. Each of them also finds all objects that the filter
+	// accepts. A read uses a rival if it has far fewer entries. It needs format.RivalLookups.
+	Rivals []Span
 }
 
 // ReadChunk is one batch of the response to a Read.

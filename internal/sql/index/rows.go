@@ -68,9 +68,19 @@ func Exact(t datum.Type) bool {
 	return false
 }
 
-// Row returns the row for an index entry, encoded by datum.AppendRow in newly allocated memory. Columns that are
-// not needed may be NULL. Row returns nil if the entry is truncated or otherwise incomplete.
+// Row is like Values, but returns the row encoded by datum.AppendRow in newly allocated memory.
 func (r *RowDecoder) Row(keys, primary, included []byte) []byte {
+	row := r.Values(keys, primary, included)
+	if row == nil {
+		return nil
+	}
+	r.out = datum.AppendRow(r.out[:0], row)
+	return slices.Clone(r.out)
+}
+
+// Values returns the row for an index entry, which is valid until the next call. Columns that are not needed may be NULL. It
+// returns nil if the entry is truncated or otherwise incomplete.
+func (r *RowDecoder) Values(keys, primary, included []byte) []datum.Datum {
 	if len(keys) == 0 || len(keys) >= MaxBytes || keys[0] == Unknown || !r.decode(r.keys, keys) || !r.decode(r.primary, primary) {
 		return nil
 	}
@@ -80,8 +90,7 @@ func (r *RowDecoder) Row(keys, primary, included []byte) []byte {
 			return nil
 		}
 	}
-	r.out = datum.AppendRow(r.out[:0], r.row)
-	return slices.Clone(r.out)
+	return r.row
 }
 
 func (r *RowDecoder) decode(parts []entryField, b []byte) bool {

@@ -144,7 +144,7 @@ func (c *Validator) validateRange(r *command.ReadRange, tables []command.TableVe
 	if c.Ctx == nil {
 		c.Evaluator.Env.LimitWork(compute.MaxCommandWork)
 	} else {
-		if err := indexes.RestrictScan(c.env(), &c.VisibleState.LayeredView, t, r.Lookup, prog.VolatileFilter, nil, c.LookupBytes); err != nil {
+		if err := indexes.RestrictScan(c.env(), &c.VisibleState.LayeredView, t, r.Lookup, prog.VolatileFilter, indexes.Options{MaxBytes: c.LookupBytes}); err != nil {
 			return false, nil, err
 		}
 		defer c.VisibleState.ClearRestriction()

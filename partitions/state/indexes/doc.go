@@ -7,5 +7,5 @@
 //
 // A read that carries an index lookup uses it to restrict its scan:
 //
-//	err := indexes.RestrictScan(env, &view, table, lookup, false, nil, bytes) // iterators now visit only the matches
+//	err := indexes.RestrictScan(env, &view, table, lookup, false, indexes.Options{MaxBytes: bytes}) // iterators now visit only the matches
 package indexes

@@ -3,6 +3,7 @@ package indexes
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/ssmr/ssmr/internal/catalog"
@@ -37,12 +38,31 @@ const (
 // charged separately.
 const entryWork = 64
 
+// Options says what a read needs from its index lookup.
+type Options struct {
+	// MaxBytes limits the IDs and rows of the matches. A lookup that exceeds it restricts nothing.
+	MaxBytes int
+	// MaxEntries, if positive, makes the scan of an index fail with ErrTooManyEntries after that many entries.
+	MaxEntries int
+	// Needed holds the columns that the read uses, and enables an index-only scan if the index covers them. If it is nil, the
+	// objects are always read.
+	Needed datum.ColumnSet
+	// Filter, if not nil, lets the lookup omit objects for which it is not true. It must not be volatile.
+	Filter expr.Expr
+}
+
+// ErrTooManyEntries reports that a lookup has exceeded Options.MaxEntries.
+var ErrTooManyEntries = errors.New("indexes: the lookup has too many entries")
+
 // Scanner scans the entries of one local index and collects the objects that they point to.
 type Scanner struct {
 	env          *expr.Env // is charged for the work
 	state        *objects.LayeredView
 	table        *schema.Table
 	lookup       *command.IndexLookup
+	options      Options
+	entries      int                  // number of entries read so far
+	filter       *entryFilter         // may be nil
 	keyPrefix    []byte               // prefix of all store keys of the index
 	rows         *index.RowDecoder    // builds rows for an index-only scan; nil if objects must be read
 	keepsRows    bool                 // a match may carry the row without the rest of its record
@@ -54,10 +74,8 @@ type Scanner struct {
 	verifier     *entryVerifier       // set by CollectVisibleTopN
 }
 
-// NewScanner returns a Scanner, or nil if the index is not fully built in this state. needed holds the columns that
-// the read uses, and enables an index-only scan if the index covers them. If needed is nil, the objects are always
-// read.
-func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, needed datum.ColumnSet, bytes int) (*Scanner, error) {
+// NewScanner returns a Scanner, or nil if the index is not fully built in this state.
+func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, o Options) (*Scanner, error) {
 	if built, err := isBuilt(s, t, l.Index); !built || err != nil {
 		return nil, err
 	}
@@ -66,12 +84,12 @@ func NewScanner(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *comma
 		return nil, err
 	}
 	f := &Scanner{
-		env: env, state: s, table: t, lookup: l, keyPrefix: stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, l.Index),
-		tableObjects: count, objectsLeft: min(count/lookupCost+minMatchBudget, maxMatches), bytesLeft: bytes,
+		env: env, state: s, table: t, lookup: l, options: o, keyPrefix: stored.AppendIndexKey(nil, stored.PrefixIndexEntries, t.Desc.ID, l.Index),
+		tableObjects: count, objectsLeft: min(count/lookupCost+minMatchBudget, maxMatches), bytesLeft: o.MaxBytes,
 	}
-	if needed != nil {
-		f.keepsRows = needed.End() <= t.Columns
-		if f.rows = index.NewRowDecoder(t.Desc, f.index(), needed); f.rows != nil {
+	if o.Needed != nil {
+		f.keepsRows = o.Needed.End() <= t.Columns
+		if f.rows = index.NewRowDecoder(t.Desc, f.index(), o.Needed); f.rows != nil {
 			f.objectsLeft = maxMatches
 		}
 	}
@@ -103,8 +121,8 @@ func (f *Scanner) index() *catalog.Index {
 }
 
 // RestrictScan makes the iterators of s skip stored objects that the index lookup does not match. If l is nil or
-// using the index would not pay off, they skip nothing. needed is as for NewScanner.
-func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, volatileFilter bool, needed datum.ColumnSet, bytes int) error {
+// using the index would not pay off, they skip nothing.
+func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *command.IndexLookup, volatileFilter bool, o Options) error {
 	s.ClearRestriction()
 	if l == nil || volatileFilter {
 		return nil
@@ -119,34 +137,34 @@ func RestrictScan(env *expr.Env, s *objects.LayeredView, t *schema.Table, l *com
 				return false
 			}
 			for _, s := range one.Spans {
-				all, bytes = append(all, objects.IndexMatch{ID: s.Start}), bytes-len(s.Start)
+				all, o.MaxBytes = append(all, objects.IndexMatch{ID: s.Start}), o.MaxBytes-len(s.Start)
 			}
-			whole = bytes >= 0
+			whole = o.MaxBytes >= 0
 			return whole
 		}
 		var f *Scanner
-		if f, err = NewScanner(env, s, t, one, needed, bytes); f == nil || err != nil {
+		if f, err = NewScanner(env, s, t, one, o); f == nil || err != nil {
 			whole = false
 			return false
 		}
 		f.Matches = all
 		whole, err = f.collectMatches()
-		all, bytes = f.Matches, f.bytesLeft
+		all, o.MaxBytes = f.Matches, f.bytesLeft
 		return whole && err == nil
 	})
 	for i := 0; i < len(l.Terms) && whole && err == nil; i++ {
 		var f *Scanner
-		if f, err = NewScanner(env, s, t, &command.IndexLookup{Index: l.Terms[i].Index}, nil, bytes); f == nil || err != nil {
+		if f, err = NewScanner(env, s, t, &command.IndexLookup{Index: l.Terms[i].Index}, Options{MaxBytes: o.MaxBytes}); f == nil || err != nil {
 			return err
 		}
 		f.Matches = all
 		whole, err = f.collectTerms(l.Terms[i].Clauses)
-		all, bytes = f.Matches, f.bytesLeft
+		all, o.MaxBytes = f.Matches, f.bytesLeft
 	}
 	if !whole || err != nil {
 		return err
 	}
-	f := Scanner{env: env, state: s, table: t, lookup: l, objectsLeft: maxMatches, bytesLeft: bytes, Matches: all}
+	f := Scanner{env: env, state: s, table: t, lookup: l, objectsLeft: maxMatches, bytesLeft: o.MaxBytes, Matches: all}
 	if err := f.collectStaged(); err != nil {
 		return err
 	}
@@ -306,13 +324,17 @@ func (f *Scanner) scanEntries(s command.Span, reverse bool, each func(e indexEnt
 	return it.Err()
 }
 
-// visit passes the iterator's entry to the callback, unless its object is hidden.
+// visit passes the iterator's entry to the callback, unless its object is hidden or fails the filter.
 func (f *Scanner) visit(it *storage.Iterator, each func(indexEntry, object.ID) (bool, error)) (more bool, _ error) {
 	if err := f.env.Spend(entryWork + int64(len(it.Key()))); err != nil {
 		return false, err
 	}
+	f.entries++
+	if f.options.MaxEntries > 0 && f.entries > f.options.MaxEntries {
+		return false, ErrTooManyEntries
+	}
 	e, id, err := readEntry(it.Key()[len(f.keyPrefix):], it.Value(), f.table)
-	if err != nil || f.state.Hidden.Has(id) {
+	if err != nil || f.filtersOut(e, id) || f.state.Hidden.Has(id) {
 		return true, err
 	}
 	return each(e, id)

@@ -162,7 +162,7 @@ func (q *WriteEvaluation) run(ctx context.Context, d *queryWorkspace, answer *co
 	o.Revision = write.Context.OwnRevision
 	w.Env.LimitWork(0) // no work limit: ctx cancels the evaluation
 	w.Env.Interrupt = ctx
-	if err := indexes.RestrictScan(&w.Env, &on.visibleState.LayeredView, t, write.Lookup, o.Prog.VolatileFilter, nil, q.m.Config.WorkMemBytes); err != nil {
+	if err := indexes.RestrictScan(&w.Env, &on.visibleState.LayeredView, t, write.Lookup, o.Prog.VolatileFilter, indexes.Options{MaxBytes: q.m.Config.WorkMemBytes}); err != nil {
 		return writes.StorageError(err)
 	}
 	on.o, o.Command, o.Usage.OnLeader = o, scratchCommand, true

@@ -3,7 +3,6 @@ package reads
 import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/partitions/state/conflicts"
 	"github.com/ssmr/ssmr/partitions/state/indexes"
 	"github.com/ssmr/ssmr/partitions/state/objects"
@@ -11,16 +10,43 @@ import (
 
 // applyIndexLookup restricts the read to the objects that its index lookup finds.
 func (q *Query) applyIndexLookup() error {
-	l, env := q.read.Lookup, &q.evaluator.Env
-	var needed datum.ColumnSet
+	if q.prog.VolatileFilter || q.read.View.MaxMatches > 0 { // an attempt would have effects
+		return q.tryLookup(q.read.Lookup, 0)
+	}
+	var limit int64
+	if q.returnsObjects() {
+		limit = q.read.Limit
+	}
+	return q.rangeScan().raceLookup(q, &q.visibleState.LayeredView, q.read.Lookup, limit)
+}
+
+// probe implements racer.
+func (q *Query) probe(r objects.Record) (bool, error) {
+	q.discarded++
+	return q.accepts(r)
+}
+
+// tryLookup implements racer.
+func (q *Query) tryLookup(l *command.IndexLookup, maxEntries int) error {
+	env := &q.evaluator.Env
+	o := indexes.Options{MaxBytes: q.m.Config.WorkMemBytes, MaxEntries: maxEntries}
 	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
-		needed = q.prog.Needed
+		o.Needed = q.prog.Needed
+		if q.read.View.MaxMatches == 0 {
+			o.Filter = q.prog.Filter
+		}
 	}
-	first := q.topN()
+	var first *indexes.TopN
+	if l == q.read.Lookup { // ReadChunk.ScannedSpans cannot refer to a rival
+		first = q.topN()
+	}
 	if first == nil {
-		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog.VolatileFilter, needed, q.m.Config.WorkMemBytes)
+		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog.VolatileFilter, o)
 	}
-	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, needed, q.m.Config.WorkMemBytes)
+	if len(l.Rivals) == 0 { // the entries are in the order of the read, so the key ranges cannot compete
+		o.MaxEntries = 0
+	}
+	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, o)
 	if f == nil || err != nil {
 		return err
 	}

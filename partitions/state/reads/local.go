@@ -207,12 +207,37 @@ func (s *localScan) applyLookup() error {
 	if s.Lookup == nil {
 		return nil
 	}
-	ranges := rangeScan{t: s.t, expr: s.Expr, spans: s.Spans, reverse: s.Reverse}
-	first := ranges.topN(s.Lookup, s.Limit, s.AfterInSpan)
-	if first == nil {
-		return indexes.RestrictScan(s.Env, &s.view, s.t, s.Lookup, false, s.Columns, maxLocalMatchBytes)
+	return s.rangeScan().raceLookup(s, &s.view, s.Lookup, s.Limit)
+}
+
+func (s *localScan) rangeScan() rangeScan {
+	return rangeScan{t: s.t, expr: s.Expr, spans: s.Spans, reverse: s.Reverse}
+}
+
+// probe implements racer.
+func (s *localScan) probe(r objects.Record) (bool, error) {
+	s.Scanned++
+	if err := s.examine(len(r.Row)); err != nil {
+		return false, err
 	}
-	f, err := indexes.NewScanner(s.Env, &s.view, s.t, s.Lookup, s.Columns, maxLocalMatchBytes)
+	return s.passes(r, s.FilterColumns)
+}
+
+// tryLookup implements racer.
+func (s *localScan) tryLookup(l *command.IndexLookup, maxEntries int) error {
+	ranges := s.rangeScan()
+	o := indexes.Options{MaxBytes: maxLocalMatchBytes, MaxEntries: maxEntries, Needed: s.Columns, Filter: s.Expr.Filter}
+	var first *indexes.TopN
+	if l == s.Lookup {
+		first = ranges.topN(l, s.Limit, s.AfterInSpan)
+	}
+	if first == nil {
+		return indexes.RestrictScan(s.Env, &s.view, s.t, l, false, o)
+	}
+	if len(l.Rivals) == 0 {
+		o.MaxEntries = 0
+	}
+	f, err := indexes.NewScanner(s.Env, &s.view, s.t, l, o)
 	if f == nil || err != nil {
 		return err
 	}

@@ -146,7 +146,7 @@ func (q *Query) skipLeadingObjects() error {
 // skipLeadingEntries narrows the only span of the read's index lookup, and then applies the lookup.
 func (q *Query) skipLeadingEntries() error {
 	l := q.read.Lookup
-	f, err := indexes.NewScanner(&q.evaluator.Env, &q.visibleState.LayeredView, q.t, l, nil, q.m.Config.WorkMemBytes)
+	f, err := indexes.NewScanner(&q.evaluator.Env, &q.visibleState.LayeredView, q.t, l, indexes.Options{MaxBytes: q.m.Config.WorkMemBytes})
 	if f == nil || err != nil {
 		return err
 	}
