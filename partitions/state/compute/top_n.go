@@ -10,13 +10,15 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 )
 
-// topNHeap keeps the first N rows in a sort order. The row that sorts last is on top of the heap.
+// topNHeap keeps the first N rows in a sort order. The rows stay in their input order until there are more than N, because sorted input is
+// cheap to sort again. From then on they are a heap, with the row that sorts last on top.
 type topNHeap struct {
 	env      *expr.Env
 	order    []command.SortKey
 	distinct map[string]bool // encoded rows in the heap; nil unless DISTINCT
 	limit    int64
 	rows     []sortedRow
+	isHeap   bool
 	bytes    int
 	// presorted is the number of leading ORDER BY terms by which the input is already sorted. complete is true if
 	// all remaining input sorts after the rows in the heap.
@@ -87,12 +89,21 @@ func (f *topNHeap) compareKey(a, b datum.Datum, o command.SortKey) int {
 	return c
 }
 
+// last returns the keys of the row that sorts last.
+func (f *topNHeap) last() []datum.Datum {
+	if !f.isHeap {
+		heap.Init(f)
+		f.isHeap = true
+	}
+	return f.rows[0].keys
+}
+
 // wants reports whether a projected row would be among the first N.
 func (f *topNHeap) wants(values []datum.Datum) bool {
 	if int64(len(f.rows)) < f.limit {
 		return true
 	}
-	last := f.rows[0].keys
+	last := f.last()
 	for i, o := range f.order {
 		if c := f.compareKey(values[o.Column], last[i], o); c != 0 {
 			f.complete = c > 0 && i < f.presorted
@@ -108,7 +119,7 @@ func (f *topNHeap) wantsRow(row []datum.Datum, columns []int) bool {
 	if int64(len(f.rows)) < f.limit {
 		return true
 	}
-	last := f.rows[0].keys
+	last := f.last()
 	for i, o := range f.order {
 		if c := f.compareKey(row[columns[i]], last[i], o); c != 0 {
 			f.complete = c > 0 && i < f.presorted
@@ -140,13 +151,16 @@ func (f *topNHeap) insert(values []datum.Datum, row []byte) (err error) {
 		return err
 	}
 	f.bytes += r.size()
-	heap.Push(f, r)
-	if int64(len(f.rows)) > f.limit {
-		out := heap.Pop(f).(sortedRow)
-		f.bytes -= out.size()
-		if f.distinct != nil {
-			delete(f.distinct, string(out.row))
-		}
+	if int64(len(f.rows)) < f.limit {
+		f.rows = append(f.rows, r)
+		return nil
+	}
+	out := f.rows[0]
+	f.rows[0] = r
+	heap.Fix(f, 0)
+	f.bytes -= out.size()
+	if f.distinct != nil {
+		delete(f.distinct, string(out.row))
 	}
 	return nil
 }
