@@ -41,6 +41,7 @@ type partitionStream struct {
 	inFlight        bool // a chunk is being fetched or is waiting in arrived
 	chunk           *command.ReadChunk
 	at              int
+	chunks          int                 // number of chunks that were fetched on demand
 	peeked          bool                // the merge holds the row before at
 	size            int64               // memory size of chunk
 	large           memory.Reservation  // memory of an oversized prefetched chunk; owned by the fetching goroutine
@@ -173,14 +174,8 @@ func (r *scanRows) begin(ctx context.Context) error {
 		}
 		r.fetchers = r.held.Account.OpenSibling()
 	}
-	r.fetchCtx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
-	r.slots = make(chan struct{}, r.svc.cfg.Parallelism)
-	r.shared = make(chan fetchResult, len(r.streams))
+	r.prepareFetches(ctx)
 	for _, s := range r.streams {
-		s.arrived = r.shared
-		if r.order != nil {
-			s.arrived = make(chan fetchResult, 1)
-		}
 		if r.tx != nil {
 			if err := r.setView(ctx, s, parts); err != nil {
 				return err
@@ -208,6 +203,19 @@ func (r *scanRows) begin(ctx context.Context) error {
 		return nil
 	}
 	return r.finishBegin(ctx, parts)
+}
+
+// prepareFetches creates the context and the channels of background fetches.
+func (r *scanRows) prepareFetches(ctx context.Context) {
+	r.fetchCtx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	r.slots = make(chan struct{}, r.svc.cfg.Parallelism)
+	r.shared = make(chan fetchResult, len(r.streams))
+	for _, s := range r.streams {
+		s.arrived = r.shared
+		if r.order != nil {
+			s.arrived = make(chan fetchResult, 1)
+		}
+	}
 }
 
 // shortScan is the number of objects that can be scanned in less time than it takes to start other goroutines.
@@ -429,6 +437,23 @@ func (r *scanRows) hold(ctx context.Context, bytes int64) error {
 // chunkBytes returns the memory size of a chunk's rows.
 func chunkBytes(c *command.ReadChunk) int64 { return projection.Bytes(c.Rows) }
 
+// chunksOnDemand is the number of chunks after which the only stream of a scan is prefetched too. The partition then works on a long
+// scan while the statement processes its rows.
+const chunksOnDemand = 3
+
+// startPrefetching fetches the next chunk of the scan's only stream in the background.
+func (r *scanRows) startPrefetching(ctx context.Context, s *partitionStream) error {
+	if err := r.hold(ctx, r.limitChunks()); err != nil {
+		return err
+	}
+	r.fetchers = r.held.Account.OpenSibling()
+	if r.fetchCtx == nil {
+		r.prepareFetches(ctx)
+	}
+	r.fetch(s)
+	return nil
+}
+
 // advance ensures that a stream has an unread row, fetching chunks as needed. It returns false at the end of the
 // stream.
 func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error) {
@@ -445,7 +470,12 @@ func (r *scanRows) advance(ctx context.Context, s *partitionStream) (bool, error
 			return false, nil
 		case len(r.streams) > 1:
 			r.fetch(s)
+		case s.chunks == chunksOnDemand && !r.isWindow:
+			if err := r.startPrefetching(ctx, s); err != nil {
+				return false, err
+			}
 		default: // this is the scan's only stream
+			s.chunks++
 			chunk, err := r.checkedChunk(ctx, s)
 			if err == nil {
 				err = r.note(ctx, s, chunk)
