@@ -20,6 +20,9 @@ type Subquery struct {
 	// OnDemand means that the subquery must not run before a row needs its value, because it has an effect such as a
 	// write or a row lock. It is not encoded.
 	OnDemand bool
+	// Harmless means that the subquery has no effect and that no row can make it fail, so it may always run in advance. It is not
+	// encoded.
+	Harmless bool
 
 	ext treeExtent
 }
@@ -54,7 +57,7 @@ func (e *Subquery) children() []Expr { return e.Args }
 
 func (e *Subquery) withChildren(_ Interrupter, args []Expr) (Expr, error) {
 	x, err := NewSubquery(e.Number, e.Typ, args...)
-	x.OnDemand = e.OnDemand
+	x.OnDemand, x.Harmless = e.OnDemand, e.Harmless
 	return x, err
 }
 

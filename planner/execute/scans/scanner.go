@@ -9,6 +9,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -363,7 +364,11 @@ func (sc *Scanner) ResolveLookup(a *plan.Access) *command.IndexLookup {
 		tx.ReadWriteSet().Wrote(a.Table.ID.Original()) && readsValueColumns(a.Lookup, func(*catalog.Index) bool { return true }) {
 		return nil
 	}
-	return a.Lookup.Resolve(&sc.Env)
+	l := a.Lookup.Resolve(&sc.Env)
+	if l != nil && a.Lookup.Rivals != nil && sc.svc.deps.Catalog.Catalog().Cluster.Has(format.RivalLookups) {
+		l.Rivals = a.Lookup.ResolveRivals(&sc.Env)
+	}
+	return l
 }
 
 // readsValueColumns reports whether a lookup uses a selected index that has value columns.

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/logical"
+	"github.com/ssmr/ssmr/planner/plans/optimize/access"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/optimize/finish"
 	"github.com/ssmr/ssmr/planner/plans/optimize/search"
@@ -62,6 +63,9 @@ func (b *Builder) AddPushdown(p *plan.PushdownExpr) {
 
 // Build completes the stages and expressions of p. clientParams is the number of the client's parameters.
 func (b *Builder) Build(p *plan.Plan, clientParams int) error {
+	if err := b.listSubqueriesInOrs(); err != nil {
+		return err
+	}
 	queries := make([]plan.Stage, len(b.pendingQueries))
 	for i, q := range b.pendingQueries {
 		var err error
@@ -80,6 +84,11 @@ func (b *Builder) Build(p *plan.Plan, clientParams int) error {
 	finish.UseTableOrder(queried)
 	finish.LockOnDemand(queried)
 	finish.BatchScans(&b.Planner, queried)
+	eachStage(queried, queries, func(s plan.Stage) {
+		if scan, ok := s.(*plan.Scan); ok && scan.KeyLimit == nil {
+			access.AddRivals(&b.Planner, scan.Access)
+		}
+	})
 	queried.SetReadsGlobalIndex()
 	p.LocksRows, p.ReadsGlobalIndex = p.ExecutedPlan().LocksRows, p.ExecutedPlan().ReadsGlobalIndex
 	programs := append(b.writePrograms, scanPrograms(queried, queries)...)
@@ -107,6 +116,21 @@ func (b *Builder) Build(p *plan.Plan, clientParams int) error {
 		p.Subqueries, p.Shared = e.Plan.Subqueries, e.Plan.Shared // the executor takes them from the outer plan
 	}
 	return nil
+}
+
+// listSubqueriesInOrs applies search.ListSubqueriesInOrs to all queries of the statement.
+func (b *Builder) listSubqueriesInOrs() error {
+	if len(b.Planner.Subqueries) == 0 {
+		return nil
+	}
+	var all []*logical.Select
+	for _, e := range b.Planner.Subqueries {
+		all = append(all, e.Query)
+	}
+	for _, q := range b.pendingQueries {
+		all = append(all, q.query)
+	}
+	return search.ListSubqueriesInOrs(&b.Planner, all)
 }
 
 // maxPushdownSize limits the expr.Size of a pushed-down expression. It corresponds to 128 MB of constants, twice

@@ -37,6 +37,8 @@ type IndexLookup struct {
 	// Or, if not nil, lists lookups in several indexes. Each matching object is found by at least one of them. All
 	// other fields are then zero.
 	Or []*IndexLookup
+	// Rivals lists lookups in other indexes, ordered by their OIDs, each of which finds all matching objects too.
+	Rivals []*IndexLookup
 }
 
 // EstimateRows estimates how many of a table's rows the lookup finds.
@@ -84,6 +86,16 @@ func (l *IndexLookup) Resolve(env *expr.Env) *command.IndexLookup {
 		}
 	}
 	return found
+}
+
+// ResolveRivals computes command.IndexLookup.Rivals for the parameters in env.
+func (l *IndexLookup) ResolveRivals(env *expr.Env) (spans []command.Span) {
+	for _, rival := range l.Rivals {
+		if found := rival.Resolve(env); found != nil {
+			spans = append(spans, found.Spans...)
+		}
+	}
+	return spans
 }
 
 // nulls returns the index key at which the entries with a NULL begin. The key consists of the first l.Fixed columns

@@ -41,6 +41,7 @@ const (
 	SimplifyExists      // the query of an EXISTS gets the limit of one row in place of its own
 	SemiJoin            // EXISTS, NOT EXISTS and IN become joins
 	ReverseSemiJoin     // a semi-join starts with the distinct keys of its right side
+	ListSubqueryInOr    // IN or EXISTS in a branch of an OR becomes a list of keys, so that each branch can use an index
 	UnnestAggregate     // a comparison with a correlated aggregate becomes an inner join
 	Decorrelate         // a correlated subquery in an expression becomes a left join
 	DecorrelateLateral  // a LATERAL aggregate becomes a left join
@@ -58,6 +59,7 @@ const (
 	GlobalIndex         // a scan uses a global index
 	IndexUnion          // each branch of an OR uses an index of its own
 	ScanUnion           // an OR of key ranges and index lookups becomes two scans
+	RivalIndexes        // the partitions choose among indexes, if a key depends on the session
 	ParentKeys          // a foreign key's value selects the placement group of the parent
 	JoinedGroup         // a table inherits the placement group of a table that it is joined with
 	CatalogLookup       // a system catalog is read through an access path
@@ -93,6 +95,7 @@ const (
 	PushDownDistinct       // the partitions remove their own duplicates
 	PushDownOrder          // the partitions order and limit their rows
 	PushDownOffset         // a partition skips the rows of OFFSET
+	PageOfKeys             // the partitions send only the keys of the rows that a large OFFSET skips
 	ShareLimit             // each partition is first asked for its share of a limit
 	IndexOrder             // an index provides the order of a scan
 	MinMax                 // min and max read one end of a key range
@@ -156,6 +159,7 @@ var names = [count]string{
 	SimplifyExists:         "SimplifyExists",
 	SemiJoin:               "SemiJoin",
 	ReverseSemiJoin:        "ReverseSemiJoin",
+	ListSubqueryInOr:       "ListSubqueryInOr",
 	UnnestAggregate:        "UnnestAggregate",
 	Decorrelate:            "Decorrelate",
 	DecorrelateLateral:     "DecorrelateLateral",
@@ -170,6 +174,7 @@ var names = [count]string{
 	GlobalIndex:            "GlobalIndex",
 	IndexUnion:             "IndexUnion",
 	ScanUnion:              "ScanUnion",
+	RivalIndexes:           "RivalIndexes",
 	ParentKeys:             "ParentKeys",
 	JoinedGroup:            "JoinedGroup",
 	CatalogLookup:          "CatalogLookup",
@@ -199,6 +204,7 @@ var names = [count]string{
 	PushDownDistinct:       "PushDownDistinct",
 	PushDownOrder:          "PushDownOrder",
 	PushDownOffset:         "PushDownOffset",
+	PageOfKeys:             "PageOfKeys",
 	ShareLimit:             "ShareLimit",
 	IndexOrder:             "IndexOrder",
 	MinMax:                 "MinMax",

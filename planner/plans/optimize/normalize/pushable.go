@@ -19,14 +19,19 @@ func CanPushDown(x expr.Expr) bool {
 			ok = ok && len(e.Args) == 0
 			return false
 		case *expr.Or:
-			ok = ok && (!expr.HasSubquery(e) || !slices.ContainsFunc(e.Args, func(x expr.Expr) bool { return !isColumnEquality(x) }))
+			ok = ok && (!hasLazySubquery(e) || !slices.ContainsFunc(e.Args, func(x expr.Expr) bool { return !isColumnEquality(x) }))
 		case *expr.Case, *expr.Coalesce, *expr.And:
-			ok = ok && !expr.HasSubquery(e)
+			ok = ok && !hasLazySubquery(e)
 			return false
 		}
 		return ok && expr.HasSubquery(e)
 	})
 	return ok
+}
+
+// hasLazySubquery reports whether x has a subquery that must not run unless its value is needed.
+func hasLazySubquery(x expr.Expr) bool {
+	return expr.HasSubquery(x) && expr.AnySubquery(x, func(s *expr.Subquery) bool { return !s.Harmless })
 }
 
 // isColumnEquality reports whether x equates a column with a value that is the same for all rows. An OR of such terms can

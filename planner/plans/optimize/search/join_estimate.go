@@ -149,12 +149,20 @@ func (j *joinPlanner) memoizedRows(q *logical.Select, estimate func(*logical.Sel
 	return rows
 }
 
-// nestedRows is queryRows for a subquery in FROM, a WITH query or an input of a set operation. If the estimate may decide a join,
-// and the query has joins of its own, it is planned on trial.
+// nestedRows is queryRows for a subquery in FROM, a WITH query or an input of a set operation. It uses plannedRows if the
+// estimate may decide a join.
 func (j *joinPlanner) nestedRows(q *logical.Select) float64 {
+	if len(j.Leaves) < 2 {
+		return j.queryRows(q)
+	}
+	return j.plannedRows(q)
+}
+
+// plannedRows is like queryRows, but plans a query that has joins on trial.
+func (j *joinPlanner) plannedRows(q *logical.Select) float64 {
 	_, joins := q.From.(*logical.Join)
 	joins = joins || expr.HasSubquery(q.Where)
-	if !joins || q.Grouped && len(q.Groups) == 0 || q.Limit != nil || len(j.Leaves) < 2 || !j.Planner.MayTryPlans() {
+	if !joins || q.Grouped && len(q.Groups) == 0 || q.Limit != nil || !j.Planner.MayTryPlans() {
 		return j.queryRows(q)
 	}
 	t, err := tryPlan(j.Planner, func() (*subplan, error) {
@@ -183,7 +191,7 @@ func (j *joinPlanner) queryRows(q *logical.Select) float64 {
 		rows = 1
 	}
 	if q.Limit != nil && q.Limit.Count != nil {
-		rows = min(rows, estimate.LimitRows(j.Planner, q.Limit))
+		rows = min(rows, estimate.LimitRows(j.Planner, &plan.Limit{Count: q.Limit.Count}))
 	}
 	return max(rows, 1)
 }

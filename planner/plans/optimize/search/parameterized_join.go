@@ -77,9 +77,11 @@ func cheapestPath(p *core.Planner, paths []parameterizedPath, outer, inner float
 
 // pathKey identifies the arguments of parameterizedPaths.
 type pathKey struct {
-	inner    transform.Node
-	leftOnly bool
-	on       string // ranks of the conditions
+	inner       string // its relations; a restriction copies the nodes of a tree
+	isTable     bool
+	restriction int // see restrictionOf
+	leftOnly    bool
+	on          string // ranks of the conditions
 }
 
 // parameterizedPaths returns the ways in which the join conditions can narrow the reads of inner.
@@ -97,7 +99,7 @@ func (j *joinPlanner) parameterizedPaths(kind plan.JoinKind, inner transform.Nod
 	for i, c := range on {
 		ranks[i] = c.Rank
 	}
-	key := pathKey{inner, kind.LeftOnly(), fmt.Sprint(ranks)}
+	key := pathKey{fmt.Sprint(inner.Relations()), table != nil, j.restrictionOf(inner), kind.LeftOnly(), fmt.Sprint(ranks)}
 	if paths, known := j.paths[key]; known {
 		return paths, nil
 	}
@@ -317,7 +319,8 @@ func (j *joinPlanner) buildParameterizedJoin(kind plan.JoinKind, left *subplan, 
 		return nil, err
 	}
 	var fallback *plan.FullScanFallback
-	if t := transform.TableOf(inner); p.Rules.Enabled(rule.HashJoin) && path.whole.largest != nil && (path.batched < 0 || t == nil || t.Lock == nil) {
+	isTrial := p.TrialEnd != 0 // the cost of a plan does not include its fallbacks
+	if t := transform.TableOf(inner); !isTrial && p.Rules.Enabled(rule.HashJoin) && path.whole.largest != nil && (path.batched < 0 || t == nil || t.Lock == nil) {
 		whole, err := j.planWhole(inner)
 		if err != nil {
 			return nil, err

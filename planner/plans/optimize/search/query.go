@@ -29,6 +29,8 @@ type joinPlanner struct {
 	mayStopEarly bool
 	optimistic   bool                            // see assumeSelectiveKeys
 	paths        map[pathKey][]parameterizedPath // results of parameterizedPaths
+	restricted   []restrictedSet                 // see restrictionOf
+	restrictions int                             // number of calls of planInner so far
 	reversing    *transform.OuterJoin            // the semi-join whose reversal is on trial, or nil
 }
 
@@ -73,6 +75,13 @@ func Query(p *core.Planner, q *logical.Select) (plan.Stage, error) {
 	}
 	if t, ok := q.From.(*logical.Table); ok && !normalize.HasSubqueryOrCoordinatorExpr(q) && !transform.FiltersOnCoordinator(t.RowSecurityFilter) && !needsDriver(q) &&
 		splitOr(p, t, q.Where) == nil && (q.Where == nil || p.Rules.Enabled(rule.PushDownCondition)) && p.Rules.Apply(rule.PushDownQuery) {
+		joined, err := withPageOfKeys(p, q, t)
+		switch {
+		case err != nil:
+			return nil, err
+		case joined != nil:
+			return Query(p, joined)
+		}
 		return planSingleTable(p, q, t, q.Where)
 	}
 	j := &joinPlanner{Joins: transform.NewJoins(p, q)}

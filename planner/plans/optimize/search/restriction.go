@@ -21,6 +21,23 @@ type restriction struct {
 	rest   []normalize.Condition // the join conditions that conds does not enforce
 }
 
+// restrictedSet holds the relations to which a running call of planInner has added conditions.
+type restrictedSet struct {
+	number    int // unique among the calls
+	relations normalize.RelationSet
+}
+
+// restrictionOf returns the number of the innermost running call of planInner that has changed the conditions of n, or 0. The trials of a
+// nested join stay valid while that number is the same, so that the work does not multiply with each level.
+func (j *joinPlanner) restrictionOf(n transform.Node) int {
+	for _, set := range slices.Backward(j.restricted) {
+		if set.relations.Overlaps(n.Relations()) {
+			return set.number
+		}
+	}
+	return 0
+}
+
 // restrictByRow turns the join conditions into conditions on inner that hold for one outer row.
 func (j *joinPlanner) restrictByRow(inner transform.Node, on []normalize.Condition) (*restriction, error) {
 	r := &restriction{joinPlanner: j, inner: inner}
@@ -222,8 +239,7 @@ func (r *restriction) among(key, value expr.Expr) expr.Expr {
 // planInner plans the inner side with the conditions of the restriction pushed into it. If firstRowOnly is set, the join
 // needs only one row from each execution.
 func (r *restriction) planInner(firstRowOnly bool) (*subplan, error) {
-	paths := r.paths
-	r.paths = nil // they are valid only for the relations' current conditions
+	outer := r.restricted
 	var leaves []*transform.Leaf
 	var saved []transform.Leaf
 	n := copyJoins(r.inner, func(l *transform.Leaf) {
@@ -231,7 +247,7 @@ func (r *restriction) planInner(firstRowOnly bool) (*subplan, error) {
 		l.Conds = slices.Clip(l.Conds)
 	})
 	defer func() {
-		r.paths = paths
+		r.restricted = outer
 		for i, l := range leaves {
 			if len(l.Conds) > len(saved[i].Conds) { // the other relations keep their cached estimates
 				*l = saved[i]
@@ -246,6 +262,17 @@ func (r *restriction) planInner(firstRowOnly bool) (*subplan, error) {
 			return nil, err
 		}
 	}
+	r.restrictions++
+	own := restrictedSet{number: r.restrictions}
+	for _, c := range r.conds {
+		own.relations.AddAll(c.Relations)
+	}
+	for i, l := range leaves {
+		if len(l.Conds) > len(saved[i].Conds) {
+			own.relations.AddAll(l.Self)
+		}
+	}
+	r.restricted = append(slices.Clip(outer), own)
 	right, err := r.planNode(n)
 	if err != nil {
 		return nil, err

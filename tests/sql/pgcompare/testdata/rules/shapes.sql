@@ -38,6 +38,9 @@ WITH w AS {|NOT MATERIALIZED} (SELECT * FROM sale WHERE amount > #22) SELECT h.i
 SELECT id FROM item i WHERE {|NOT} EXISTS (SELECT FROM sale s WHERE s.item = i.id {|AND s.amount > #22|AND s.amount > i.price|AND s.day = #6} {LIMIT 1|});
 SELECT id FROM item i WHERE flag OR {|NOT} EXISTS (SELECT FROM sale s WHERE s.{item|amount} = i.id);
 SELECT id FROM item WHERE flag OR {id|kind} {|NOT} IN (SELECT amount FROM sale WHERE day = #6);
+SELECT id FROM item i WHERE {kind = #5|id = #30|kind = #5 AND price > #17|kind IS NULL} OR {id IN (SELECT amount FROM sale WHERE item = #26)|kind IN (SELECT s.day FROM sale s JOIN shop h ON h.id = s.shop WHERE h.boss = #4)|EXISTS (SELECT FROM sale s WHERE s.item = #26 AND s.{amount|shop} = i.{id|kind})};
+SELECT h.id, i.id FROM shop h {|LEFT} JOIN item i ON i.maker = h.id WHERE i.kind = #5 OR i.id IN (SELECT amount FROM sale WHERE day = #6) {|OR i.kind IS NULL};
+DELETE FROM item i WHERE kind = #5 OR EXISTS (SELECT FROM sale s WHERE s.amount = i.id AND s.item = #26) RETURNING id;
 SELECT id FROM item i WHERE {id|maker|kind} IN (SELECT {boss|id|boss + 1} FROM shop WHERE {town = 'a'|id = #12|id < #12});
 SELECT item, day FROM sale s WHERE amount {>|=|<=} (SELECT {avg|max|min|count}(amount) FROM sale t WHERE t.{item = s.item|shop = s.shop|day = s.shop});
 SELECT id, (SELECT {count(*)|sum(amount)|coalesce(max(day), -1)} FROM sale s WHERE s.shop = h.id {|AND amount > #22}) FROM shop h;
@@ -55,6 +58,8 @@ SELECT h.id, ARRAY(SELECT (s.item, (SELECT i.code FROM item i WHERE i.id = s.ite
 SELECT * FROM sale WHERE {item = #26 AND day = #6|item IN (#26, #26) AND day > #6|(item, day) {>|<=} (#26, #6)|item < #26.5|item = #26 OR item > #26|item::float8 <= #26.5};
 SELECT id FROM item WHERE {kind = #5 AND price > #17|kind IS NULL|(kind, price) > (#5, #17)|lower(code) = 'c#30'|code LIKE 'c#3%'|kind IN (#5, #5) AND price IS NOT NULL};
 SELECT id FROM item WHERE {flag|flag IS TRUE|flag IS NOT FALSE|flag AND kind = #5} AND price {<|=} #17;
+SELECT item, day FROM sale WHERE day = length(current_schema) - #5 AND amount {>|=|<} #22 {|ORDER BY amount, item LIMIT #4};
+SELECT item, day FROM sale WHERE day {>|<} #6 AND {amount = #22|amount % 3 = 1|10 / (amount + 1) > 1} {|ORDER BY item, day LIMIT #4};
 SELECT id FROM item WHERE tags {@>|&&|<@} ARRAY[#5{|, #7}];
 SELECT id FROM item WHERE {maker = #9|maker IN (#9, #9)|code = 'c#30'|code = 'c#30' OR id = #30|maker IS NULL};
 SELECT id FROM item WHERE maker = #9 AND id {IN (4, #30)|> #30} OR {maker|kind|id} = nullif(length(current_schema), {6|#9});
@@ -93,6 +98,7 @@ SELECT {shop, count(*), sum(amount) FROM sale GROUP BY shop|avg(amount), count(D
 SELECT {kind, count(*), max(shop)|kind, count(shop)} FROM event {|WHERE id > #36} GROUP BY kind;
 SELECT DISTINCT {shop|day + shop|amount / 4} FROM sale {|ORDER BY 1 DESC LIMIT #9|WHERE item < #26};
 SELECT item, day FROM sale {|WHERE item = #26|WHERE amount > #22} ORDER BY {item, day|item DESC, day DESC|item, day DESC|amount {|DESC|NULLS FIRST}, item, day|day DESC, amount, item} LIMIT #20 {|OFFSET #9};
+SELECT * FROM {sale ORDER BY amount, item, day|sale WHERE amount > #22 ORDER BY item DESC, day|task ORDER BY due, id|item WHERE flag ORDER BY price NULLS FIRST, id} LIMIT {1|#4} OFFSET {600|2 + #9};
 SELECT id FROM member WHERE org = #4 ORDER BY id {|DESC} LIMIT #4 OFFSET #4;
 SELECT id FROM {task ORDER BY due {|DESC|NULLS FIRST}, id|task WHERE project = #9 ORDER BY due, id|project ORDER BY id DESC} LIMIT #20;
 SELECT id FROM item WHERE kind {= #5|IN (#5, #5)|> #5} ORDER BY price {|DESC|DESC NULLS LAST}, id LIMIT #9;
