@@ -20,7 +20,7 @@ full:
 
 # Each of these stages is one command, so that a failure hides no other, and a run can be resumed.
 NIGHTLY_FAULTS = nightly-linearizability nightly-process-failures nightly-virtual-failures nightly-statements
-NIGHTLY_SQL = nightly-queries nightly-compositions nightly-definitions nightly-rules nightly-isolation nightly-messages
+NIGHTLY_SQL = nightly-queries nightly-compositions nightly-definitions nightly-rules nightly-programs nightly-isolation nightly-messages
 NIGHTLY_VARIANTS = nightly-corpus nightly-applications nightly-applications-single nightly-tokio nightly-scaling nightly-source-13 nightly-source-16
 NIGHTLY_MODELS = nightly-state nightly-checker nightly-simulation
 NIGHTLY = soak-virtual soak-processes $(NIGHTLY_FAULTS) $(NIGHTLY_SQL) $(NIGHTLY_VARIANTS) $(NIGHTLY_MODELS) nightly-race
@@ -148,6 +148,9 @@ nightly-queries:
 
 nightly-rules:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 120m -run '^TestRulesChangeNoResult$$' -rule-rounds 60
+
+nightly-programs:
+	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/pgcompare -- -timeout 120m -run '^TestProgramsChangeNoResult$$' -program-queries 200000
 
 nightly-compositions:
 	TEST_SEED=$(SEED) $(RUN) -tags integration ./tests/sql/compositions -- -timeout 180m -statements 200000
