@@ -25,7 +25,7 @@ func TestEveryQueryWorks(t *testing.T) {
 		"cluster":   {"nodes", "partitions"},
 		"placement": {"tables", "databases", "moves", "plugins", "heat"},
 		"locality":  {"locality", "crossings"},
-		"activity":  {"statements", "statements_by_rows_read", "sessions", "waits", "awaited_keys", "jobs", "archive"},
+		"activity":  {"statements", "statements_by_rows_read", "short_queries", "sessions", "waits", "awaited_keys", "jobs", "archive"},
 	} {
 		r := f.send("GET", "/api/"+view, nil, admin)
 		for _, name := range sections {

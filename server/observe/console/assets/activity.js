@@ -67,11 +67,23 @@ const archiveColumns = [
   ['Node', a => a.node ?? '–'],
 ];
 
+const shortQueryPaths = {
+  direct_requests: 'Read or wrote one row directly',
+  programs_run: 'Ran as a program in a replica',
+  programs_declined: 'Began as a program, and ran again on the general path',
+};
+
+const shortQueryColumns = [
+  ['Path', c => shortQueryPaths[c.name], 'wide'],
+  ['Statements', c => format.count(c.value), 'number'],
+];
+
 export function activityView() {
   const statements = new Panel('statements', 'Top statements', 'On this node, since it started. Many rows read per row returned suggest a missing index.');
   const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
   const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, changes of placement, moves of databases, and builds of indexes and constraints');
   const archive = new Panel('archive', 'Archive', 'The times that a point-in-time restore can reach');
+  const shortQueries = new Panel('short-queries', 'Short queries', 'The cheapest paths on this node, since it started');
   const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
 
   // The value of an option names a section of the response.
@@ -91,9 +103,10 @@ export function activityView() {
       rows => table(jobColumns, rows));
     archive.showSection(data.archive, empty('Changes are not archived', 'The setting ', h('code', 'backup.archive'), ' enables point-in-time restores.'),
       rows => table(archiveColumns, rows));
+    shortQueries.showSection(data.short_queries, empty('No counters', 'This node has not reported them.'), rows => table(shortQueryColumns, rows));
     sessions.showSection(data.sessions, empty('No clients are connected', 'Connect with psql or any PostgreSQL driver.'),
       rows => table(sessionColumns(data.now), rows));
   }
 
-  return {elements: [statements.element, h('.columns', waits.element, jobs.element), archive.element, sessions.element], update};
+  return {elements: [statements.element, h('.columns', waits.element, jobs.element), h('.columns', archive.element, shortQueries.element), sessions.element], update};
 }
