@@ -7,7 +7,8 @@
 // TestTenants is a benchmark of placement for multi-tenant applications. Without flags, it runs in a short form.
 //
 // TestWork finds bad plans. It records the statements that an application sends to PostgreSQL, multiplies the application's
-// rows, and compares the rows that both systems read. To add an application, list it in recordedApplications.
+// rows, and compares the rows that both systems read. To add an application, list it in recordedApplications. With -timed-runs
+// and -v, it also times the statements from every node, and logs those that exceed PostgreSQL's time most.
 //
 // Of Kea, Icinga and Zabbix, only the schemas are tested: they are loaded, dumped, restored and compared with PostgreSQL.
 package applications

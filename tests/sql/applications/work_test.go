@@ -91,9 +91,12 @@ func TestWork(t *testing.T) {
 			target := "postgres://postgres@" + nodes[0].SQL + "/" + name
 			loadScript(t, target, run(t, "", "pg_dump", "--no-owner", source))
 			c := comparison{t: t, application: app.name, conn: connect(t, target)}
+			clock := newStopwatch(t, source, nodes, name, list)
 			c.measureUnplaced(list)
+			clock.report(false)
 			c.exec("APPLY PLACEMENT ADVICE FOR " + app.tenantTable)
 			c.measurePlaced(list)
+			clock.report(true)
 		})
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/ssmr/ssmr/planner/plans/rule"
 )
 
-var programQueries = flag.Int("program-queries", 500, "the number of queries of TestProgramsChangeNoResult")
+var programQueries = flag.Int("program-queries", 1000, "the number of queries of TestProgramsChangeNoResult")
 
-// schemasPerCluster is the number of schemas after which TestProgramsChangeNoResult starts a new cluster, which ends their storage.
-const schemasPerCluster = 20
+// TestProgramsChangeNoResult starts a new schema and a new cluster after these numbers of queries and of schemas.
+const queriesPerSchema, schemasPerCluster = 100, 20
 
 // TestProgramsChangeNoResult compares the results of random queries with and without programs. Unlike TestRulesChangeNoResult, it
 // keeps all other rules, and so runs each query only twice. The client's node is the leader or a follower.
@@ -25,7 +25,7 @@ func TestProgramsChangeNoResult(t *testing.T) {
 	seed := testrand.Seed(t)
 	checked, programs := 0, 0
 	for round := uint64(0); checked < *programQueries && !t.Failed(); round++ {
-		cluster := ruleCluster{nodes: 1 + 2*int(round%2), placement: "auto"}
+		cluster := ruleCluster{nodes: 1 + 2*int((seed+round)%2), placement: "auto"}
 		t.Run(fmt.Sprintf("round=%d", round), func(t *testing.T) {
 			runRuleRound(t, cluster, ruleOracle{random: rand.New(rand.NewPCG(seed, round))}, func(o *ruleOracle) {
 				for i := 0; i < schemasPerCluster && checked+o.checked < *programQueries; i++ {
@@ -46,11 +46,11 @@ func checkPrograms(o *ruleOracle) (programs int) {
 	g := newGenerator(o.random, false)
 	g.schema = append(g.schema, "ANALYZE")
 	o.must(g.schema...)
-	subjects := make([]*textSubject, perSchema)
-	outcomes := make([][]string, perSchema)
+	subjects := make([]*textSubject, queriesPerSchema)
+	outcomes := make([][]string, queriesPerSchema)
 	o.must("SET ssmr.disabled_rules = 'Program'")
 	for i := range subjects {
-		subjects[i] = &textSubject{conn: o.conn, statement: g.statement(), begin: []string{"", "", "BEGIN"}[o.random.IntN(3)]}
+		subjects[i] = &textSubject{conn: o.conn, statement: g.shortStatement(), begin: []string{"", "", "BEGIN"}[o.random.IntN(3)]}
 		outcomes[i] = subjects[i].outcome(o.t)
 	}
 	o.must("RESET ssmr.disabled_rules")
@@ -65,4 +65,18 @@ func checkPrograms(o *ruleOracle) (programs int) {
 	}
 	o.checked += len(subjects)
 	return programs
+}
+
+// shortStatement is like statement, but most of its results have at most one level of subqueries, as an ORM's queries do. They are far
+// cheaper to plan.
+func (g *generator) shortStatement() *sqlNode {
+	if g.IntN(16) == 0 {
+		return g.statement()
+	}
+	g.names, g.with = 0, nil
+	q, kinds := g.query(nil, g.IntN(2), "")
+	if g.IntN(3) == 0 {
+		return g.firstRows(q, kinds)
+	}
+	return q
 }
