@@ -53,6 +53,17 @@ func TestChildrenAreFoundInTheirParentsGroup(t *testing.T) {
 	})
 }
 
+func TestMissingParentSparesOtherPartitions(t *testing.T) {
+	withFollowers(t, func(t *testing.T, f *tenants) {
+		const sql = "SELECT count(*) FROM task WHERE project = 99"
+		rows, requests := f.do(sql)
+		slices.Sort(requests)
+		if asked := slices.Compact(requests); rows != "0" || len(asked) > 2 {
+			t.Errorf("%s: %q from partitions %v, want 0 from those of the index entry and of the default placement group", sql, rows, asked)
+		}
+	})
+}
+
 func TestWritesWithSnapshotStayInTheGroup(t *testing.T) {
 	withFollowers(t, func(t *testing.T, f *tenants) {
 		if f.options == nil || f.options.Isolation == txn.Serializable {

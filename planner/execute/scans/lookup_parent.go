@@ -90,7 +90,7 @@ func (sc *Scanner) mayRelyOnColocatedKey(t *catalog.Table, key object.OID, group
 	return parent != nil && !t.Fenced && sc.Tx.Snapshot() == nil && sc.Tx.WroteOnlyIn(group, t, parent)
 }
 
-// groupOfParents returns the directory ID of the placement group that holds all parents of an access, or "" if there
+// groupOfParents returns the directory ID of the placement group that holds all children of the parents of an access, or "" if there
 // is none or it cannot be determined cheaply. p and keys are the results of parentKeys.
 func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *ParentKeyResolver, keys []object.ID) (object.ID, error) {
 	if len(keys) == 0 {
@@ -114,6 +114,10 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 			}
 		}
 		rows, err = l.find(ctx, keys, read)
+		// A row without its parent is in the default placement group, unless a running statement has just deleted that parent.
+		if len(rows) == 0 && err == nil && a.ColocatedKey == 0 && !sc.Tx.Wrote(l.table) {
+			return defaultGroup(l.table)
+		}
 	case sc.attempt.access == a && len(keys) == 1:
 		rows, err = sc.attempt.guess(ctx, l, keys)
 		sc.attempt.expected = len(rows) // one child proves that its parent is in the group
@@ -122,6 +126,17 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 		return "", err
 	}
 	return commonGroup(l.table, rows.ids()), nil
+}
+
+// defaultGroup returns the directory ID of the placement group of t whose values are NULL.
+func defaultGroup(t *catalog.Table) (_ object.ID, err error) {
+	var key []byte
+	for _, typ := range t.KeyTypes()[:t.Placement.Group.Columns] {
+		if key, err = datum.AppendKey(key, datum.Null, typ); err != nil {
+			return "", err
+		}
+	}
+	return object.NewID(t.Placement.Group.ID, key), nil
 }
 
 // parentKeys returns the IDs of the objects through which the foreign key finds the parents of an access. It
