@@ -34,8 +34,10 @@ type lookupProbe struct {
 	rows         [][]datum.Datum
 	at           int
 	size         int
-	returned     int64 // left rows returned, over all batches
-	keysLookedUp int64 // keys that were looked up individually
+	returned     int64           // left rows returned, over all batches
+	keysLookedUp int64           // keys that were looked up individually
+	repeated     int64           // left rows whose key occurred earlier in their batch, and so cost no lookup
+	seen         map[uint64]bool // hashes of the keys of the current batch; nil if the join cannot switch
 	ended        bool
 	fallback     fallbackCheck
 }
@@ -67,7 +69,7 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 // shouldSwitch reports whether the join should read its whole right side from now on.
 func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) (bool, error) {
 	whole := r.plan.Fallback
-	lookups, few := l.returned, int64(minLookupsToSwitch)
+	lookups, few := l.returned-l.repeated, int64(minLookupsToSwitch)
 	if r.plan.OneByOne {
 		lookups, few = l.keysLookedUp, firstBatch
 	}
@@ -138,6 +140,10 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		keys = r.plan.LookupValues
 	}
 	elems := make([][]datum.Datum, len(keys))
+	if l.seen == nil && l.returned > 0 && r.plan.Fallback != nil {
+		l.seen = make(map[uint64]bool)
+	}
+	clear(l.seen)
 	for bytes := int64(0); len(l.rows) < l.size && bytes < batchBytes && !l.ended; {
 		if len(r.plan.LeftKeys) == 0 && values >= plan.MaxUnhashedLookupValues {
 			break
@@ -160,6 +166,7 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		}
 		bytes += size
 		l.rows = append(l.rows, Clone(row))
+		l.noteKey(r, whole)
 		for i, v := range r.key.values {
 			before := len(elems[i])
 			switch independent := r.plan.LookupValues != nil; {
@@ -178,6 +185,18 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		return l.lookUpEach(ctx, r, elems)
 	}
 	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(lookupType(r.plan, keys[i]), elems[i]) })
+}
+
+// noteKey counts the current left row if its key repeats an earlier one. whole is false if a part of the key is NULL.
+func (l *lookupProbe) noteKey(r *hashJoinRows, whole bool) {
+	if l.seen == nil || !whole || r.plan.LookupValues != nil {
+		return
+	}
+	hash := r.right.hash(r.key.values)
+	if l.seen[hash] {
+		l.repeated++
+	}
+	l.seen[hash] = true
 }
 
 // lookupType returns the element type of the array parameter that key supplies.

@@ -43,6 +43,17 @@ func testLookupsReadFewRows(t *testing.T) {
 	}
 }
 
+func TestRepeatedKeysCauseNoFullScan(t *testing.T) {
+	testcluster.Run(t, testRepeatedKeysCauseNoFullScan)
+}
+
+func testRepeatedKeysCauseNoFullScan(t *testing.T) {
+	s := startLookupTest(t)
+	const sql = "SELECT count(title) FROM unnest(ARRAY(SELECT generate_series(1, 9000))) g JOIN ticket ON id = 1 + g % 5"
+	s.want(sql, "9000")
+	s.wantScanned("BEGIN", sql, 200)
+}
+
 func TestRowSecurityChoosesIndexByTenant(t *testing.T) {
 	testcluster.Run(t, testRowSecurityChoosesIndexByTenant)
 }
