@@ -34,7 +34,6 @@ func runTextIndexes(r *reporter, o options) {
 		{"lower case", "CREATE INDEX ON word (lower(email))"},
 		{"collated", "CREATE INDEX ON word (w)"},
 		{"collated, concurrently", "CREATE INDEX CONCURRENTLY ON word (w)"},
-		{"collated, transaction", "BEGIN; CREATE INDEX ON word (w); COMMIT"},
 	} {
 		var theirs, ours float64
 		var ratios []float64
