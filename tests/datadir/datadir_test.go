@@ -165,14 +165,15 @@ func run(t *testing.T, conn *pgx.Conn, script string) string {
 // statements splits a script after each line that ends with a semicolon.
 func statements(script string) []string { return strings.SplitAfter(strings.TrimSpace(script), ";\n") }
 
-// A collated index of release 0.1.0 has unpacked sort keys. It keeps them until REINDEX.
+// A collated index of release 0.1.0 has its sort keys in the rows. It keeps them until REINDEX, which rewrites no row.
 func TestCollatedIndexOfBaseline(t *testing.T) {
 	conn := connect(t, start(t, extract(t, fixture{format.MinVersion, format.MinVersion}.dataDir())))
 	const revision = "SELECT _revision FROM parcel WHERE name = 'p9';"
+	const version = "SELECT version FROM ssmr.tables WHERE name = 'parcel';"
 	const lookup = "SELECT name FROM parcel WHERE name >= 'p9' AND name <= 'p10' ORDER BY name LIMIT 5;"
 	for _, step := range []struct {
 		sql      string
-		rewrites bool
+		replaces bool
 	}{
 		{"INSERT INTO parcel (name) VALUES ('p8'), ('p11')", false},
 		{"ALTER CLUSTER FINALIZE UPGRADE", false},
@@ -180,10 +181,13 @@ func TestCollatedIndexOfBaseline(t *testing.T) {
 		{"REINDEX TABLE parcel", true},
 		{"REINDEX TABLE parcel", false},
 	} {
-		before := run(t, conn, revision)
+		oldRevision, oldVersion := run(t, conn, revision), run(t, conn, version)
 		mustExec(t, conn, step.sql)
-		if rewrote := run(t, conn, revision) != before; rewrote != step.rewrites {
-			t.Errorf("%s has rewritten the rows: %v, want %v", step.sql, rewrote, step.rewrites)
+		if run(t, conn, revision) != oldRevision {
+			t.Errorf("%s has rewritten the rows", step.sql)
+		}
+		if replaced := run(t, conn, version) != oldVersion; strings.HasPrefix(step.sql, "REINDEX") && replaced != step.replaces {
+			t.Errorf("%s has replaced the index: %v, want %v", step.sql, replaced, step.replaces)
 		}
 		if got, plan := run(t, conn, lookup), run(t, conn, "EXPLAIN "+lookup); got != "p9\np10\n" || !strings.Contains(plan, "Index") {
 			t.Errorf("after %s: got %q, want p9 and p10 from an index; the plan is\n%s", step.sql, got, plan)
