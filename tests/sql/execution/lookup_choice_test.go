@@ -69,6 +69,9 @@ func testRowSecurityChoosesIndexByTenant(t *testing.T) {
 		s.want(sql, c.want)
 		s.wantScanned("BEGIN", sql, 100)
 	}
+	// The subquery reads the tickets of many owners at once, and so must not search by one of them.
+	s.exec("SET app.tenant = 1")
+	s.want("SELECT sum(cardinality(ARRAY(SELECT title FROM ticket WHERE owner = g))) FROM generate_series(0, 999) g", "10000")
 }
 
 func TestDeepOffsetFetchesOnlyItsPage(t *testing.T) {
@@ -82,4 +85,16 @@ func testDeepOffsetFetchesOnlyItsPage(t *testing.T) {
 	if plan := s.exec("EXPLAIN " + page); !strings.Contains(plan, "Index Only Scan using ticket_created_owner_idx") {
 		t.Errorf("the rows of the offset are fetched:\n%s", plan)
 	}
+}
+
+func TestDeepOffsetFindsRowsWithoutParents(t *testing.T) {
+	testcluster.Run(t, testDeepOffsetFindsRowsWithoutParents)
+}
+
+func testDeepOffsetFindsRowsWithoutParents(t *testing.T) {
+	s := startNode(t, harness.Hash)
+	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id', 'placement.group_name' = 'orgs');
+		CREATE TABLE note (id int PRIMARY KEY, org int REFERENCES org, a int, b int, c int) WITH ('placement.follow' = 'note_org_fkey')`)
+	s.exec("INSERT INTO org VALUES (1); INSERT INTO note SELECT g, nullif(g % 2, 0), g, g, g FROM generate_series(1, 700) g")
+	s.want("SELECT a, b, c FROM note ORDER BY id LIMIT 2 OFFSET 600", "601 601 601,602 602 602")
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/planner/plans/optimize/core"
 	"github.com/ssmr/ssmr/planner/plans/optimize/estimate"
+	"github.com/ssmr/ssmr/planner/plans/optimize/normalize"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 	"github.com/ssmr/ssmr/planner/plans/rule"
 )
@@ -24,13 +25,15 @@ func AddRivals(p *core.Planner, a *plan.Access) {
 		!slices.ContainsFunc(a.Conditions, dependsOnSession) || !p.Rules.Enabled(rule.RivalIndexes) {
 		return
 	}
+	// A scan for a batch of outer rows keeps the conditions for one of them, which its filter does not imply.
+	terms := slices.DeleteFunc(slices.Clone(a.Conditions), normalize.HasOuterParam)
 	var rivals []*plan.IndexLookup
 	for i := range a.Table.Indexes {
 		x := &a.Table.Indexes[i]
-		if x.OID == l.Index.OID || x.Inverted || x.ValueColumns() != nil || !servesLookups(a.Table, x, a.Conditions) {
+		if x.OID == l.Index.OID || x.Inverted || x.ValueColumns() != nil || !servesLookups(a.Table, x, terms) {
 			continue
 		}
-		other := LookupIn(p, a.Table, x, a.Conditions)
+		other := LookupIn(p, a.Table, x, terms)
 		if other != nil && !other.Keys.All && (hasSessionKey(l) || hasSessionKey(other)) && !appliesSameConditions(p, l, &plan.Access{Table: a.Table, All: true}, other) {
 			rivals = append(rivals, other)
 		}

@@ -34,6 +34,9 @@ func withPageOfKeys(p *core.Planner, q *logical.Select, t *logical.Table) (*logi
 	sent, used := map[int]bool{}, map[int]bool{}
 	for _, c := range t.Table.PrimaryKey {
 		column := t.Table.Columns[c]
+		if !column.NotNull || column.GroupCopy { // the join would lose the rows of the default placement group
+			return nil, nil
+		}
 		page.Output = append(page.Output, logical.Column{Expr: expr.NewColumn(t.Base+c, column.Type, column.Name), Name: column.Name})
 		sent[t.Base+c], used[t.Base+c] = true, true
 	}
