@@ -24,7 +24,6 @@ type scratchBuffer struct {
 	matches       matchCollector
 	o             *writes.Executor
 	first         *scratchObject // the first target; most writes have no other
-	spare         *scratchObject // an object that a scan has left unchanged, for reuse; may be nil
 	others        map[object.ID]*scratchObject
 	changed       []*scratchObject      // objects changed by a scan of spans, sorted by id
 	bytes         int                   // total size of the written rows
@@ -94,12 +93,7 @@ func (s *scratchBuffer) Load(*writes.BufferedObject) error { return nil }
 // newObject combines a stored object with the transaction's uncommitted version of it. The parameter own
 // holds that version, or is nil if the overlay has none.
 func (s *scratchBuffer) newObject(id object.ID, found bool, r objects.Record, own *command.OverlayObject) *scratchObject {
-	c := s.spare
-	s.spare = nil
-	if c == nil {
-		c = new(scratchObject)
-	}
-	*c = scratchObject{base: r.Revision}
+	c := &scratchObject{base: r.Revision}
 	if own != nil {
 		found, r = own.Row != nil, objects.Record{Version: own.Version, Revision: cmp.Or(s.o.Revision, r.Revision), Row: own.Row}
 	}
@@ -200,9 +194,6 @@ func (s *scratchBuffer) visit(w *objects.Iterator, own *command.OverlayObject, o
 	}
 	if order <= 0 && (found || s.o.Prog.VolatileFilter) {
 		s.fingerprint.Add(w.ID, c.base)
-	}
-	if !c.Dirty {
-		s.spare = c
 	}
 	return err == nil, err
 }

@@ -167,14 +167,21 @@ func (o *Executor) updateOrDelete(c *BufferedObject) error {
 	w := o.Evaluator
 	w.Env.Row = w.Row
 	if o.Write.Kind == command.Update {
-		return o.updateIfAccepted(c)
-	}
-	if err := o.decodeNeeded(c); err != nil {
+		if err := o.buffer.Load(c); err != nil {
+			return StorageError(err)
+		}
+		if err := o.decode(c.Record); err != nil {
+			return err
+		}
+	} else if err := o.decodeNeeded(c); err != nil {
 		return err
 	}
 	ok, err := w.Holds(o.Prog.Filter)
 	if err != nil || !ok {
 		return err
+	}
+	if o.Write.Kind == command.Update {
+		return o.update(c)
 	}
 	if err := o.evalReturning(); err != nil {
 		return err
@@ -186,32 +193,6 @@ func (o *Executor) updateOrDelete(c *BufferedObject) error {
 		return StorageError(o.buffer.Mark(c.ID, stored.Marker{Kind: stored.Vacant, Version: version}))
 	}
 	return nil
-}
-
-// updateIfAccepted is updateOrDelete for an UPDATE. While a scan has rejected most objects, it decodes only the columns of the filter
-// first. It must not do so for a log entry, whose work has always included the whole row.
-func (o *Executor) updateIfAccepted(c *BufferedObject) (err error) {
-	if err := o.buffer.Load(c); err != nil {
-		return StorageError(err)
-	}
-	filtersFirst := o.Usage.OnLeader && int64(o.Usage.scanned) > 2*(o.Result.Affected+1)
-	if filtersFirst {
-		err = o.Table.Decode(o.Evaluator, c.Record, o.Evaluator.Row, o.Prog.Early, o.Schema.Partition)
-	} else {
-		err = o.decode(c.Record)
-	}
-	if err != nil {
-		return err
-	}
-	if ok, err := o.Evaluator.Holds(o.Prog.Filter); err != nil || !ok {
-		return err
-	}
-	if filtersFirst {
-		if err := o.decode(c.Record); err != nil {
-			return err
-		}
-	}
-	return o.update(c)
 }
 
 // decodeNeeded decodes the columns that the expressions read from an object that is being deleted. It loads the
