@@ -30,7 +30,11 @@ func (f *Scanner) newEntryFilter() *entryFilter {
 	x := f.index()
 	var terms []expr.Expr
 	var needed datum.ColumnSet
-	for _, term := range requiredTerms(nil, f.options.Filter) {
+	required := []expr.Expr{f.options.Filter}
+	if and, ok := f.options.Filter.(*expr.And); ok {
+		required = and.Args
+	}
+	for _, term := range required {
 		used := map[int]bool{}
 		expr.Columns(term, used)
 		own := slices.Clone(needed)
@@ -46,18 +50,6 @@ func (f *Scanner) newEntryFilter() *entryFilter {
 		return nil
 	}
 	return &entryFilter{terms: terms, rows: index.NewRowDecoder(f.table.Desc, x, needed)}
-}
-
-// requiredTerms appends the conditions that must all be true if x is.
-func requiredTerms(terms []expr.Expr, x expr.Expr) []expr.Expr {
-	and, ok := x.(*expr.And)
-	if !ok {
-		return append(terms, x)
-	}
-	for _, arg := range and.Args {
-		terms = requiredTerms(terms, arg)
-	}
-	return terms
 }
 
 // filtersOut reports whether an entry shows that its object fails the filter. A term that raises an error decides nothing, because

@@ -10,14 +10,27 @@ import (
 
 // applyIndexLookup restricts the read to the objects that its index lookup finds.
 func (q *Query) applyIndexLookup() error {
-	if q.prog.VolatileFilter || q.read.View.MaxMatches > 0 { // an attempt would have effects
-		return q.tryLookup(q.read.Lookup, 0)
+	race := lookupRace{rangeScan: q.rangeScan(), read: q, env: &q.evaluator.Env, view: &q.visibleState.LayeredView, planned: q.read.Lookup}
+	if q.prog.VolatileFilter { // it must run for every object
+		race.view.ClearRestriction()
+		return nil
+	}
+	race.options.MaxBytes = q.m.Config.WorkMemBytes
+	readsEntriesOnly := q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0
+	if readsEntriesOnly {
+		race.options.Needed = q.prog.Needed
+	}
+	if q.read.View.MaxMatches > 0 { // a failed attempt would have effects
+		return race.try(race.planned, 0)
+	}
+	if readsEntriesOnly {
+		race.options.Filter = q.prog.Filter
 	}
 	var limit int64
 	if q.returnsObjects() {
 		limit = q.read.Limit
 	}
-	return q.rangeScan().raceLookup(q, &q.visibleState.LayeredView, q.read.Lookup, limit)
+	return race.run(limit)
 }
 
 // probe implements racer.
@@ -26,57 +39,30 @@ func (q *Query) probe(r objects.Record) (bool, error) {
 	return q.accepts(r)
 }
 
-// tryLookup implements racer.
-func (q *Query) tryLookup(l *command.IndexLookup, maxEntries int) error {
-	env := &q.evaluator.Env
-	o := indexes.Options{MaxBytes: q.m.Config.WorkMemBytes, MaxEntries: maxEntries}
-	if q.visibleState.HasNoLayers() && !q.read.View.Track && len(q.overlay) == 0 && len(q.prog.Joins) == 0 {
-		o.Needed = q.prog.Needed
-		if q.read.View.MaxMatches == 0 {
-			o.Filter = q.prog.Filter
-		}
+// collectTopN implements racer.
+func (q *Query) collectTopN(f *indexes.Scanner, n *indexes.TopN) (whole bool, err error) {
+	if len(q.read.Lookup.Spans) == 1 && q.readsOnlyStoredObjects() {
+		n.Offset, n.FilterColumns = q.read.Unneeded.Offset, q.prog.Early
 	}
-	var first *indexes.TopN
-	if l == q.read.Lookup { // ReadChunk.ScannedSpans cannot refer to a rival
-		first = q.topN()
+	var looked []command.Span
+	var searchedLayers bool
+	if !q.visibleState.HasNoLayers() && !q.read.View.Track && q.read.View.MaxMatches == 0 { // the read need not report what it has scanned
+		searchedLayers, whole, err = f.CollectVisibleTopN(n, q.judge)
 	}
-	if first == nil {
-		return indexes.RestrictScan(env, &q.visibleState.LayeredView, q.t, l, q.prog.VolatileFilter, o)
+	if !searchedLayers && err == nil {
+		looked, whole, err = f.CollectTopN(n, q.prog.Filter != nil, q.judgeStored)
 	}
-	if len(l.Rivals) == 0 { // the entries are in the order of the read, so the key ranges cannot compete
-		o.MaxEntries = 0
+	q.discarded += n.Skipped
+	if whole && err == nil {
+		q.looked, q.results.Skipped = looked, n.Skipped
 	}
-	f, err := indexes.NewScanner(env, &q.visibleState.LayeredView, q.t, l, o)
-	if f == nil || err != nil {
-		return err
-	}
-	if len(l.Spans) == 1 && q.readsOnlyStoredObjects() {
-		first.Offset, first.FilterColumns = q.read.Unneeded.Offset, q.prog.Early
-	}
-	looked, whole, err := q.collectTopN(f, first)
-	q.discarded += first.Skipped
-	if err != nil || !whole {
-		return err
-	}
-	q.looked, q.results.Skipped = looked, first.Skipped
-	return f.Restrict()
+	return whole, err
 }
 
-// collectTopN calls indexes.Scanner.CollectTopN. It also searches the staged entries, unless the read must report what it has
-// scanned.
-func (q *Query) collectTopN(f *indexes.Scanner, n *indexes.TopN) (looked []command.Span, whole bool, _ error) {
-	if !q.visibleState.HasNoLayers() && !q.read.View.Track && q.read.View.MaxMatches == 0 {
-		if used, whole, err := f.CollectVisibleTopN(n, q.judge); used || err != nil {
-			return nil, whole, err
-		}
-	}
-	return f.CollectTopN(n, q.prog.Filter != nil, q.judgeStored)
-}
-
-// topN returns how the lookup provides the first objects of a read with a limit, or nil if it does not.
+// topN implements racer.
 func (q *Query) topN() *indexes.TopN {
 	tracksTooMany := q.read.View.Track && len(q.read.Lookup.Spans) > indexes.MaxTopNSpans
-	if tracksTooMany || !q.returnsObjects() || q.prog.VolatileFilter {
+	if tracksTooMany || !q.returnsObjects() {
 		return nil
 	}
 	return q.rangeScan().topN(q.read.Lookup, q.read.Limit, q.read.Unneeded.AfterInSpan)

@@ -207,7 +207,9 @@ func (s *localScan) applyLookup() error {
 	if s.Lookup == nil {
 		return nil
 	}
-	return s.rangeScan().raceLookup(s, &s.view, s.Lookup, s.Limit)
+	race := lookupRace{rangeScan: s.rangeScan(), read: s, env: s.Env, view: &s.view, planned: s.Lookup}
+	race.options = indexes.Options{MaxBytes: maxLocalMatchBytes, Needed: s.Columns, Filter: s.Expr.Filter}
+	return race.run(s.Limit)
 }
 
 func (s *localScan) rangeScan() rangeScan {
@@ -223,24 +225,12 @@ func (s *localScan) probe(r objects.Record) (bool, error) {
 	return s.passes(r, s.FilterColumns)
 }
 
-// tryLookup implements racer.
-func (s *localScan) tryLookup(l *command.IndexLookup, maxEntries int) error {
+// topN implements racer.
+func (s *localScan) topN() *indexes.TopN { return s.rangeScan().topN(s.Lookup, s.Limit, s.AfterInSpan) }
+
+// collectTopN implements racer.
+func (s *localScan) collectTopN(f *indexes.Scanner, first *indexes.TopN) (bool, error) {
 	ranges := s.rangeScan()
-	o := indexes.Options{MaxBytes: maxLocalMatchBytes, MaxEntries: maxEntries, Needed: s.Columns, Filter: s.Expr.Filter}
-	var first *indexes.TopN
-	if l == s.Lookup {
-		first = ranges.topN(l, s.Limit, s.AfterInSpan)
-	}
-	if first == nil {
-		return indexes.RestrictScan(s.Env, &s.view, s.t, l, false, o)
-	}
-	if len(l.Rivals) == 0 {
-		o.MaxEntries = 0
-	}
-	f, err := indexes.NewScanner(s.Env, &s.view, s.t, l, o)
-	if f == nil || err != nil {
-		return err
-	}
 	_, whole, err := f.CollectTopN(first, s.Expr.Filter != nil, func(id object.ID, r objects.Record) (indexes.Verdict, error) {
 		if !ranges.has(id) {
 			return indexes.Rejected, s.examine(0)
@@ -254,10 +244,7 @@ func (s *localScan) tryLookup(l *command.IndexLookup, maxEntries int) error {
 		s.Scanned++
 		return indexes.Rejected, s.examine(len(r.Row))
 	})
-	if !whole || err != nil {
-		return err
-	}
-	return f.Restrict()
+	return whole, err
 }
 
 func (s *localScan) visitSpan(span command.Span) (err error) {
