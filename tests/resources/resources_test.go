@@ -67,7 +67,7 @@ var classified = map[string]struct {
 	"internal/replication/split_child.go":          {1, private},
 	"oracle/driver.go":                             {1, private},
 	"planner/execute/routing/parallel.go":          {1, private},
-	"planner/execute/scans/scan_range.go":          {1, private},
+	"planner/execute/scans/scan_fetch.go":          {1, private},
 	"planner/execute/txn/rwset_router.go":          {1, private},
 	"planner/execute/txn/schema.go":                {1, private},
 	"server/placement/trial/trial.go":              {1, private},
