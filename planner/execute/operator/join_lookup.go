@@ -35,9 +35,8 @@ type lookupProbe struct {
 	at           int
 	size         int
 	returned     int64           // left rows returned, over all batches
-	keysLookedUp int64           // keys that were looked up individually
-	repeated     int64           // left rows whose key occurred earlier in their batch, and so cost no lookup
-	seen         map[uint64]bool // hashes of the keys of the current batch; nil if the join cannot switch
+	keysLookedUp int64           // over all batches; a key that repeats within a batch counts once
+	seen         map[uint64]bool // hashes of the keys of the current batch; nil if they need not be counted exactly
 	ended        bool
 	fallback     fallbackCheck
 }
@@ -69,14 +68,14 @@ func (l *lookupProbe) next(ctx context.Context, r *hashJoinRows) ([]datum.Datum,
 // shouldSwitch reports whether the join should read its whole right side from now on.
 func (l *lookupProbe) shouldSwitch(ctx context.Context, r *hashJoinRows) (bool, error) {
 	whole := r.plan.Fallback
-	lookups, few := l.returned-l.repeated, int64(minLookupsToSwitch)
+	few := int64(minLookupsToSwitch)
 	if r.plan.OneByOne {
-		lookups, few = l.keysLookedUp, firstBatch
+		few = firstBatch
 	}
-	if whole == nil || lookups < rule.Threshold(r.run.Rules, few, 2*tinyBatch) {
+	if whole == nil || l.keysLookedUp < rule.Threshold(r.run.Rules, few, 2*tinyBatch) {
 		return false, nil
 	}
-	return l.fallback.due(ctx, r.run, whole, whole.Stage, len(r.plan.LeftKeys) > 0, lookups)
+	return l.fallback.due(ctx, r.run, whole, whole.Stage, len(r.plan.LeftKeys) > 0, l.keysLookedUp)
 }
 
 // fallbackCheck decides when a join switches from lookups to its plan.FullScanFallback.
@@ -140,7 +139,7 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		keys = r.plan.LookupValues
 	}
 	elems := make([][]datum.Datum, len(keys))
-	if l.seen == nil && l.returned > 0 && r.plan.Fallback != nil {
+	if l.seen == nil && l.returned > 0 && r.plan.Fallback != nil && !r.plan.OneByOne {
 		l.seen = make(map[uint64]bool)
 	}
 	clear(l.seen)
@@ -166,7 +165,9 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 		}
 		bytes += size
 		l.rows = append(l.rows, Clone(row))
-		l.noteKey(r, whole)
+		if !r.plan.OneByOne && !l.isRepeatedKey(r, whole) {
+			l.keysLookedUp++
+		}
 		for i, v := range r.key.values {
 			before := len(elems[i])
 			switch independent := r.plan.LookupValues != nil; {
@@ -187,16 +188,15 @@ func (l *lookupProbe) fill(ctx context.Context, r *hashJoinRows) error {
 	return r.lookUp(ctx, func(i int) datum.Datum { return datum.NewArray(lookupType(r.plan, keys[i]), elems[i]) })
 }
 
-// noteKey counts the current left row if its key repeats an earlier one. whole is false if a part of the key is NULL.
-func (l *lookupProbe) noteKey(r *hashJoinRows, whole bool) {
+// isRepeatedKey reports whether the key of the current left row has occurred in its batch. whole is false if a part of the key is NULL.
+func (l *lookupProbe) isRepeatedKey(r *hashJoinRows, whole bool) bool {
 	if l.seen == nil || !whole || r.plan.LookupValues != nil {
-		return
+		return false
 	}
 	hash := r.right.hash(r.key.values)
-	if l.seen[hash] {
-		l.repeated++
-	}
+	seen := l.seen[hash]
 	l.seen[hash] = true
+	return seen
 }
 
 // lookupType returns the element type of the array parameter that key supplies.
