@@ -10,6 +10,7 @@ import (
 
 	"github.com/ssmr/ssmr/internal/lib/persistent"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/sql/datum"
 )
 
 // PlacementGroup specifies which rows of a table are stored together. Rows with equal values in the leading primary
@@ -40,6 +41,11 @@ const (
 
 // Grouped reports whether the table's rows are stored in placement groups.
 func (t *Table) Grouped() bool { return t.Placement.Group.ID != 0 }
+
+// DefaultGroup returns the values of the placement group that holds the rows without a parent.
+func (t *Table) DefaultGroup() []datum.Datum {
+	return slices.Repeat([]datum.Datum{datum.Null}, t.Placement.Group.Columns)
+}
 
 // DirectoryID returns the ID under which the directory records the location of a row. That is the ID of the row's
 // placement group if the table has groups, and otherwise the row's own ID. A group's ID consists of

@@ -18,7 +18,7 @@ func (ce *Enforcer) adoptOrphans(ctx context.Context, c *Set, changes []RowChang
 		for i, change := range changes {
 			err := interrupt.Poll(ctx, i)
 			if values, whole := valuesOf(change.New, r.Key.ParentColumns); err == nil && whole && !change.hadValues(r.Key.ParentColumns, values) {
-				err = ce.DeferOrphans(ctx, r.Table, scans.ForeignKeyValue{Values: values, FromParent: true}, DefaultGroup(r.Table), true)
+				err = ce.DeferOrphans(ctx, r.Table, scans.ForeignKeyValue{Values: values, FromParent: true}, r.Table.DefaultGroup(), true)
 			}
 			if err != nil {
 				return err
@@ -39,7 +39,7 @@ func (ce *Enforcer) MayHaveOrphans(ctx context.Context, t *catalog.Table) (bool,
 	c := t.FollowedKey().Columns[0]
 	where, err := expr.NewIsNull(expr.NewColumn(c, t.Columns[c].Type, t.Columns[c].Name), true)
 	if err == nil {
-		where, err = inGroupOf(where, t, DefaultGroup(t))
+		where, err = inGroupOf(where, t, t.DefaultGroup())
 	}
 	if err != nil {
 		return false, err

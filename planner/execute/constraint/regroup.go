@@ -204,16 +204,11 @@ func (ce *Enforcer) checkTenant(t *catalog.Table, groups [][]datum.Datum) error 
 	return err
 }
 
-// DefaultGroup returns the values of the default placement group of t.
-func DefaultGroup(t *catalog.Table) []datum.Datum {
-	return slices.Repeat([]datum.Datum{datum.Null}, t.Placement.Group.Columns)
-}
-
-// UseDefaultGroup replaces each nil in groups with DefaultGroup.
+// UseDefaultGroup replaces each nil in groups with the default placement group of t.
 func UseDefaultGroup(t *catalog.Table, groups [][]datum.Datum) {
 	for i := range groups {
 		if groups[i] == nil {
-			groups[i] = DefaultGroup(t)
+			groups[i] = t.DefaultGroup()
 		}
 	}
 }

@@ -58,7 +58,7 @@ func (in *insertExecution) joinParents(ctx context.Context, c *constraint.Set, r
 			if rows[i].Values[t.PrimaryKey[0]].IsNull() {
 				continue
 			}
-			group = constraint.DefaultGroup(t) // an earlier pass still found the parent
+			group = t.DefaultGroup() // an earlier pass still found the parent
 		}
 		row := &rows[i]
 		grown -= len(row.ID) + len(row.Row)
@@ -85,12 +85,12 @@ func (in *insertExecution) admitOrphan(ctx context.Context, c *constraint.Set, k
 	k := t.FollowedKey()
 	switch {
 	case in.n.KeepsOrphans, c != nil && c.Waives(k) && in.loader.used():
-		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.DefaultGroup(t), true)
+		return wr.Constraints.DeferOrphans(ctx, t, key, t.DefaultGroup(), true)
 	case c == nil, t.Rules.RegionKey != 0 && !in.resolvesConflicts():
 	case !in.loader.used():
 		return nil
 	case wr.Tx.Deferred.Defers(k.OID, k.Deferrable, k.Deferred):
-		return wr.Constraints.DeferOrphans(ctx, t, key, constraint.DefaultGroup(t), false)
+		return wr.Constraints.DeferOrphans(ctx, t, key, t.DefaultGroup(), false)
 	}
 	return wr.Constraints.ErrNoParent(t, k, key.Values)
 }

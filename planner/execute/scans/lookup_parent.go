@@ -116,7 +116,7 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 		rows, err = l.find(ctx, keys, read)
 		// A row without its parent is in the default placement group, unless a running statement has just deleted that parent.
 		if len(rows) == 0 && err == nil && a.ColocatedKey == 0 && !sc.Tx.Wrote(l.table) {
-			return defaultGroup(l.table)
+			return defaultGroupID(l.table)
 		}
 	case sc.attempt.access == a && len(keys) == 1:
 		rows, err = sc.attempt.guess(ctx, l, keys)
@@ -128,11 +128,12 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 	return commonGroup(l.table, rows.ids()), nil
 }
 
-// defaultGroup returns the directory ID of the placement group of t whose values are NULL.
-func defaultGroup(t *catalog.Table) (_ object.ID, err error) {
+// defaultGroupID returns the directory ID of the default placement group of t.
+func defaultGroupID(t *catalog.Table) (_ object.ID, err error) {
 	var key []byte
-	for _, typ := range t.KeyTypes()[:t.Placement.Group.Columns] {
-		if key, err = datum.AppendKey(key, datum.Null, typ); err != nil {
+	types := t.KeyTypes()
+	for i, value := range t.DefaultGroup() {
+		if key, err = datum.AppendKey(key, value, types[i]); err != nil {
 			return "", err
 		}
 	}

@@ -193,7 +193,7 @@ func (t *table) noteDeparted(ctx context.Context, rows [][]datum.Datum) error {
 func (t *table) noteArrived(ctx context.Context, rows [][]datum.Datum) error {
 	for _, child := range t.children {
 		for i := 0; child.orphans && i < len(rows); i++ {
-			if err := child.noteStrays(ctx, constraint.DefaultGroup(child.shadow), rows[i]); err != nil {
+			if err := child.noteStrays(ctx, child.shadow.DefaultGroup(), rows[i]); err != nil {
 				return err
 			}
 		}
