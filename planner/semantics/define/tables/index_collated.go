@@ -74,10 +74,13 @@ func (d *Builder) addCompanions(reset []object.OID) error {
 			len(t.Indexes) >= maxIndexes || len(t.Columns)+len(x.Keys) >= MaxColumns {
 			continue
 		}
-		version := companionVersion(d.Binder.Config.Catalog, t, &x)
-		keys, err := companionKeys(d.Binder.Config.Catalog, t, &x, version)
-		if err != nil {
-			return err
+		keys, version := frozenCompanionKeys(d.Binder.Config.Catalog, t, &x), collatefn.FrozenVersion
+		if keys == nil {
+			var err error
+			version = collatefn.PackedVersion()
+			if keys, err = companionKeys(d.Binder.Config.Catalog, t, &x, version); err != nil {
+				return err
+			}
 		}
 		t.Indexes = append(t.Indexes, catalog.Index{Name: x.Name, Method: x.Method, Keys: keys, Where: x.Where, Reads: x.Reads,
 			CollationVersion: version})
@@ -92,23 +95,27 @@ func (d *Builder) addCompanions(reset []object.OID) error {
 	return nil
 }
 
-// companionVersion returns the collation version of a new companion of x. It is frozen if the partitions can compute all its sort keys.
-// Otherwise they need value columns.
-func companionVersion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) string {
+// frozenCompanionKeys returns the keys of a new companion of x, if the partitions can compute them all. It returns nil if the keys need
+// value columns.
+func frozenCompanionKeys(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) []catalog.IndexKey {
 	keys, err := companionKeys(snap, t, x, collatefn.FrozenVersion)
 	if err != nil || !snap.Cluster.Has(format.FrozenSortKeys) || slices.ContainsFunc(keys, func(k catalog.IndexKey) bool { return k.SortKey && needsColumn(k) }) {
-		return collatefn.PackedVersion()
+		return nil
 	}
-	cost := 0
-	for _, other := range t.Indexes {
-		if n := localEntries(t, other); n != nil && (!other.IsCompanion() || other.Name != x.Name) {
-			cost += n.Nodes
-		}
+	others := slices.DeleteFunc(slices.Clone(t.Indexes), func(other catalog.Index) bool { return other.IsCompanion() && other.Name == x.Name })
+	if n := index.New(t, &catalog.Index{Method: x.Method, Keys: keys}); n != nil && indexCost(t, others)+n.Nodes > index.MaxNodes {
+		return nil
 	}
-	if n := index.New(t, &catalog.Index{Method: x.Method, Keys: keys}); n != nil && cost+n.Nodes > index.MaxNodes {
-		return collatefn.PackedVersion()
+	return keys
+}
+
+// hasCurrentCompanion reports whether REINDEX would derive the same companion of x again.
+func hasCurrentCompanion(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
+	c := t.Companion(x.Name)
+	if c == nil || c.Building {
+		return false
 	}
-	return collatefn.FrozenVersion
+	return c.CollationVersion == collatefn.FrozenVersion || c.CollationVersion == collatefn.PackedVersion() && frozenCompanionKeys(snap, t, x) == nil
 }
 
 // companionKeys returns the keys of x, with sort keys in place of the collated strings.

@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/expr"
-	"github.com/ssmr/ssmr/internal/sql/expr/collatefn"
 	"github.com/ssmr/ssmr/internal/sql/index"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/plans/plan"
@@ -35,7 +34,7 @@ func (d *Builder) chooseIndexStorage(x *catalog.Index) error {
 		releaseValueColumns(x)
 		return nil
 	}
-	costly := d.indexCost() > index.MaxNodes // value columns cost the partitions nothing
+	costly := indexCost(d.Table, d.Table.Indexes) > index.MaxNodes // value columns cost the partitions nothing
 	if where != nil && (costly || x.WhereColumn != 0 || index.PredicateNeedsColumn(x.Where) || mayDivideByZero(where)) {
 		if err := d.setValueColumn(x, &x.WhereColumn, where, datum.Bool); err != nil {
 			return err
@@ -93,9 +92,9 @@ func (d *Builder) chooseCaseFolding(changed []object.OID) {
 }
 
 // indexCost returns the expression nodes that partitions would evaluate for the entries of one row.
-func (d *Builder) indexCost() (nodes int) {
-	for _, x := range d.Table.Indexes {
-		if n := localEntries(d.Table, x); n != nil {
+func indexCost(t *catalog.Table, indexes []catalog.Index) (nodes int) {
+	for _, x := range indexes {
+		if n := localEntries(t, x); n != nil {
 			nodes += n.Nodes
 		}
 	}
@@ -188,9 +187,8 @@ func (a *Alterer) refreshIndexStorage(column int) error {
 // rows, so only a replaced function or another collation version can outdate them. An old index may also lack its companion, its
 // value columns or the entries for non-ASCII keys.
 func MayBeOutdated(snap *catalog.Snapshot, t *catalog.Table, x *catalog.Index) bool {
-	c := t.Companion(x.Name)
 	return hasUnfrozenExprs(x) || lacksValueColumn(t, x) || !slices.Equal(x.Keys, foldedKeys(t, x)) ||
-		needsCompanion(snap, t, x) && (c == nil || c.Building || c.CollationVersion != collatefn.FrozenVersion && c.CollationVersion != companionVersion(snap, t, x))
+		needsCompanion(snap, t, x) && !hasCurrentCompanion(snap, t, x)
 }
 
 // lacksValueColumn reports whether partitions compute a key of x that a new index would store in a value column.
