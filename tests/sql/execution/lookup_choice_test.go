@@ -43,6 +43,17 @@ func testLookupsReadFewRows(t *testing.T) {
 	}
 }
 
+func TestSubqueryInOrFailsOnlyIfNeeded(t *testing.T) {
+	testcluster.Run(t, testSubqueryInOrFailsOnlyIfNeeded)
+}
+
+func testSubqueryInOrFailsOnlyIfNeeded(t *testing.T) {
+	s := startLookupTest(t)
+	const count = "SELECT count(*) FROM ticket WHERE (owner = 7 OR id IN (SELECT ticket / (person - 8) FROM watcher WHERE person = 8))"
+	s.want(count+" AND id = 7", "1")
+	s.want(count, "22012")
+}
+
 func TestRepeatedKeysCauseNoFullScan(t *testing.T) {
 	testcluster.Run(t, testRepeatedKeysCauseNoFullScan)
 }

@@ -31,7 +31,7 @@ func CanPushDown(x expr.Expr) bool {
 
 // hasLazySubquery reports whether x has a subquery that must not run unless its value is needed.
 func hasLazySubquery(x expr.Expr) bool {
-	return expr.HasSubquery(x) && expr.AnySubquery(x, func(s *expr.Subquery) bool { return !s.Harmless })
+	return expr.AnySubquery(x, func(s *expr.Subquery) bool { return !s.Harmless })
 }
 
 // isColumnEquality reports whether x equates a column with a value that is the same for all rows. An OR of such terms can

@@ -77,8 +77,10 @@ func withPageOfKeys(p *core.Planner, q *logical.Select, t *logical.Table) (*logi
 // hasDeepOffset reports whether q skips many rows of several partitions, whose output has neither errors nor effects.
 func hasDeepOffset(p *core.Planner, q *logical.Select, t *logical.Table) bool {
 	l := q.Limit
-	if l == nil || l.Offset == nil || l.Count == nil || l.WithTies || len(q.Order) == 0 || t.Lock != nil || t.Table.InSchemaGroup() ||
-		t.Table.Placement.Replicated || t.Table.ID.HoldsCopies() || q.Grouped || q.Distinct || len(q.On) > 0 || q.SecurityBarrier || !p.Rules.Enabled(rule.PageOfKeys) {
+	isPage := l != nil && l.Offset != nil && l.Count != nil && !l.WithTies && len(q.Order) > 0
+	returnsTableRows := !q.Grouped && !q.Distinct && len(q.On) == 0 && !q.SecurityBarrier && t.Lock == nil
+	isSpread := !t.Table.InSchemaGroup() && !t.Table.Placement.Replicated && !t.Table.ID.HoldsCopies()
+	if !isPage || !returnsTableRows || !isSpread || !p.Rules.Enabled(rule.PageOfKeys) {
 		return false
 	}
 	offset, count := estimate.LimitRows(p, &plan.Limit{Count: l.Offset}), estimate.LimitRows(p, &plan.Limit{Count: l.Count})
