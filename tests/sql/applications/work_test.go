@@ -172,7 +172,7 @@ func (c comparison) measure(list []*measurement, placed bool, tooMany func(m *me
 			c.t.Logf("placed %v: %d rows instead of %d: %s", placed, rows, m.postgres, knownBadPlans[known].cause)
 			continue
 		}
-		c.t.Errorf("placed %v: read %d rows (PostgreSQL %d, unplaced %d):\n%s\n%s", placed, rows, m.postgres, m.unplaced, m, c.explain(m.statement))
+		c.t.Errorf("placed %v: read %d rows (PostgreSQL %d, unplaced %d):\n%s\n%s", placed, rows, m.postgres, m.unplaced, m, planOf(c.t, c.conn, "EXPLAIN ", m.statement))
 	}
 	c.t.Logf("placed %v: %d of %d statements were flagged", placed, flagged, len(list))
 }
@@ -189,9 +189,9 @@ func (c comparison) rowsRead(s statement) int {
 	return rows
 }
 
-func (c comparison) explain(s statement) string {
+func planOf(t *testing.T, conn *pgx.Conn, explain string, s statement) string {
 	var plan strings.Builder
-	for _, row := range c.conn.PgConn().ExecParams(c.t.Context(), "EXPLAIN "+s.sql, s.args, nil, nil, nil).Read().Rows {
+	for _, row := range conn.PgConn().ExecParams(t.Context(), explain+s.sql, s.args, nil, nil, nil).Read().Rows {
 		plan.WriteString(string(row[0]) + "\n")
 	}
 	return plan.String()

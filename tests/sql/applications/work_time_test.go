@@ -7,7 +7,6 @@ import (
 	"flag"
 	"regexp"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -141,9 +140,5 @@ func (s *stopwatch) explain(x statement) string {
 		harness.MustExec(s.t, s.nodes[0], "BEGIN")
 		defer harness.MustExec(s.t, s.nodes[0], "ROLLBACK")
 	}
-	var plan strings.Builder
-	for _, row := range s.nodes[0].PgConn().ExecParams(s.t.Context(), "EXPLAIN ANALYZE "+x.sql, x.args, nil, nil, nil).Read().Rows {
-		plan.WriteString(string(row[0]) + "\n")
-	}
-	return plan.String()
+	return planOf(s.t, s.nodes[0], "EXPLAIN ANALYZE ", x)
 }
