@@ -252,7 +252,7 @@ vulnerabilities:
 # The figures of docs/reference/performance.md, as the median and the range of RUNS runs. They need an idle machine.
 RUNS ?= 3
 FIGURES = figures-requests figures-remote figures-throughput figures-reports figures-plans figures-loads \
-	figures-growth figures-tenants figures-noisy figures-pauses
+	figures-capacity figures-overload figures-noisy figures-pauses
 BENCH = $(GO) run ./tests/bench/repeat -runs $(RUNS) $(GO) run ./tests/bench
 .PHONY: $(FIGURES)
 figures: $(FIGURES)
@@ -275,12 +275,12 @@ figures-plans:
 figures-loads:
 	$(BENCH) -only singlenode -pgbench-scale 10 -time 1s
 
-# This benchmark repeats itself, because its chart shows all runs.
-figures-growth:
-	$(GO) run ./tests/bench -only scaleout -variants application -time 1500ms -runs $(RUNS) -chart docs/images/scale-out.svg
+# These benchmarks repeat themselves, and need root.
+figures-capacity:
+	. .ci/env && $(GO) run ./tests/bench/capacity -workloads serial,uuid,keyed,routines,miniflux -runs $(RUNS) -chart docs/images/capacity.svg
 
-figures-tenants:
-	$(BENCH) -only scaleout -variants unequal-tenants -cluster-sizes 3,12 -time 1500ms
+figures-overload:
+	$(GO) run ./tests/bench/capacity -workloads serial -nodes 12 -clients 16,128 -skew 3 -idle -runs $(RUNS)
 
 figures-noisy:
 	$(BENCH) -only noisytenant -nodes 6 -time 5s -rounds 1

@@ -24,7 +24,6 @@
 //	go run ./tests/bench -only scans -rounds 5  # statements that read 500,000 rows, on one server each
 //	go run ./tests/bench -clients 8 -nodes 1 -only joins
 //	go run ./tests/bench -clients 16 -only tls  # each system with and without TLS
-//	go run ./tests/bench -only scaleout         # CPU time per transaction on 3, 6 and 12 nodes
 //	go run ./tests/bench -only placement        # an ORM's transaction and writes to a reference table, with round trips of 0, 2 and 20 ms between nodes
 //	go run ./tests/bench -only pauses           # the longest client pause during a join, splits and an election
 //	go run ./tests/bench -only noisytenant -nodes 6  # the latency of tenants while another one scans, with and without a limit
@@ -69,26 +68,5 @@
 // measurements. The cooldown of moves is two measurements. If gpmetis is installed (Debian: metis), the policy must
 // reach 80 % of its single-partition share between friends, before and after the shift.
 //
-// The workloads scaleout and pauses need neither PostgreSQL nor pgbench. scaleout reads or updates random keys on
-// clusters with the default layout. One machine cannot show how throughput grows, so it reports the CPU time of the
-// busiest node, and of all nodes, per transaction of the whole cluster. "per log entry" is the mean number of
-// transactions that share a log entry. In the variants multi1 and multi10, 1 or 10 percent of the updates also change
-// a row in another partition. In the variants that end in -leader, each client uses the node that leads its rows.
-// Three nodes have a single leader by default, so a cluster with three leaders, "3-spread", is a second baseline. With
-// -against, every cluster is also run with the other binary. To see where the time goes:
-//
-//	go run ./tests/bench -only scaleout -cluster-sizes 12 -variants update -time 20s -rounds 1 -profile-dir /tmp
-//	go tool pprof -top -cum /tmp/update.12.*.pprof
-//
-// The variant application of scaleout runs a page of three queries and a write transaction on an ORM's schema, with
-// -total-clients at all nodes. It measures one database before and after the placement advice, and twelve databases. It ignores
-// -clients and -against.
-//
-//	go run ./tests/bench -only scaleout -variants application -cluster-sizes 3,12
-//
-// The variants tenants and unequal-tenants run the same requests from random nodes and at each tenant's leader, after the advice
-// and a minute of load in which the server balances the tenants. The first cluster size is the baseline, and stays unplaced. The
-// unequal tenants follow Zipf's law, so the largest of 40 has 23 percent of the rows and requests.
-//
-//	go run ./tests/bench -only scaleout -variants tenants,unequal-tenants,update -cluster-sizes 3,12
+// The command in the directory capacity measures how the throughput grows with the cluster.
 package main

@@ -11,12 +11,8 @@ import (
 	"github.com/ssmr/ssmr/tests/lib/harness"
 )
 
-// Statements on the table of a keyCluster.
-const (
-	readKey       = "SELECT payload FROM bench WHERE id = $1"
-	updateKey     = "UPDATE bench SET n = n + 1 WHERE id = $1"
-	updateTwoKeys = "UPDATE bench SET n = n + 1 WHERE id IN ($1, $2)"
-)
+// updateKey changes a row of a keyCluster.
+const updateKey = "UPDATE bench SET n = n + 1 WHERE id = $1"
 
 // balanced is true if the allocator has nothing left to do and every Raft group is led by its preferred leader.
 const balanced = `SELECT bool_and(operation IS NULL AND leader IS NOT NULL AND (groups = 1 OR leader IS NOT DISTINCT FROM preferred_leader))

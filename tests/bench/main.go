@@ -87,12 +87,6 @@ type options struct {
 
 	pgbenchScale int    // scale factor of singlenode and migrate
 	profileDir   string // if not empty, the directory that receives CPU profiles
-
-	// These options apply only to the scale-out benchmark.
-	clusterSizes []int
-	totalClients int    // of the application, in a cluster of any size
-	runs         int    // of the application, each on new clusters
-	chart        string // if not empty, the path of the SVG file to write
 }
 
 func main() {
@@ -100,10 +94,10 @@ func main() {
 		placement.Serve(homePolicy{})
 		return
 	}
-	var clients, only, clusterSizes string
+	var clients, only string
 	var o options
-	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64); for scaleout, the clients per node (default 64)")
-	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for scaleout and placement 3s; for changelog 20s; for migrate and noisytenant 30s)")
+	flag.StringVar(&clients, "clients", "", "comma-separated client counts (default 1,16,64,256; for tpcb 1,8,64)")
+	flag.DurationVar(&o.time, "time", 0, "duration of one measurement (default 5s; for placement 3s; for changelog 20s; for migrate and noisytenant 30s)")
 	flag.IntVar(&o.vectors, "vectors", 10_000, "number of candidates in the workload vectors, in steps of 10,000")
 	flag.IntVar(&o.schemas, "schemas", 20_000, "number of schemas in the large catalog of -only catalog")
 	flag.IntVar(&o.rounds, "rounds", 2, "number of measurements per system; the systems alternate")
@@ -123,12 +117,8 @@ func main() {
 	flag.IntVar(&o.pgbenchScale, "pgbench-scale", 50, "scale factor for -only singlenode and migrate; scale 1 has 100,000 accounts")
 	flag.StringVar(&o.graph, "graph", "", "path of an edge list for -only colocate, with two numbers per line; the default is a generated graph with communities")
 	flag.IntVar(&o.query, "query", 0, "with -only tpch, run only this query; 0 runs all")
-	flag.StringVar(&clusterSizes, "cluster-sizes", "3,6,12", "comma-separated numbers of nodes for -only scaleout; ratios refer to the first")
-	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only scaleout (default all): application, tenants, unequal-tenants, or read, update, multi1 or multi10, each optionally followed by -leader; for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans and requests: parts of the names")
-	flag.IntVar(&o.totalClients, "total-clients", 24, "clients of the variants application, tenants and unequal-tenants of -only scaleout, rounded up to a multiple of the nodes")
-	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only scaleout and requests, and for the transaction workloads")
-	flag.IntVar(&o.runs, "runs", 1, "number of runs of the variant application of -only scaleout, each on new clusters")
-	flag.StringVar(&o.chart, "chart", "", "path of an SVG file that receives a chart of the variant application of -only scaleout")
+	flag.StringVar(&o.variants, "variants", "", "comma-separated variants for -only colocate: friends, shift, posts or random; for -only changelog: postgres, stream or archive; for -only plans and requests: parts of the names")
+	flag.StringVar(&o.profileDir, "profile-dir", "", "existing directory that receives a CPU profile of each node, for -only requests, and for the transaction workloads")
 	flag.Parse()
 	o.only = strings.Split(only, ",")
 	defaultClients, defaultTime := "1,16,64,256", 5*time.Second
@@ -141,8 +131,6 @@ func main() {
 		defaultClients, defaultTime = "8", 30*time.Second
 	case "colocate":
 		defaultClients = "16"
-	case "scaleout":
-		defaultClients, defaultTime = "64", 3*time.Second
 	case "changelog":
 		defaultClients, defaultTime = "8", 20*time.Second // several segments of the archive
 	case "noisytenant":
@@ -151,12 +139,7 @@ func main() {
 		defaultTime = 3 * time.Second
 	}
 	o.time = cmp.Or(o.time, defaultTime)
-	o.clients = parseCounts(cmp.Or(clients, defaultClients), "clients")
-	o.clusterSizes = parseCounts(clusterSizes, "nodes")
-	if o.runs < 1 {
-		fmt.Fprintln(os.Stderr, "bench: -runs must be at least 1")
-		os.Exit(2)
-	}
+	o.clients = parseClients(cmp.Or(clients, defaultClients))
 	if o.isolation != "read committed" && o.isolation != "serializable" {
 		fmt.Fprintf(os.Stderr, "bench: -isolation must be 'read committed' or 'serializable', not %q\n", o.isolation)
 		os.Exit(2)
@@ -184,12 +167,12 @@ func main() {
 	}
 }
 
-// parseCounts parses a comma-separated list of positive numbers, and exits if it is invalid.
-func parseCounts(list, unit string) (counts []int) {
+// parseClients parses a comma-separated list of positive numbers, and exits if it is invalid.
+func parseClients(list string) (counts []int) {
 	for text := range strings.SplitSeq(list, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
-			fmt.Fprintf(os.Stderr, "bench: %q is not a number of %s\n", text, unit)
+			fmt.Fprintf(os.Stderr, "bench: %q is not a number of clients\n", text)
 			os.Exit(2)
 		}
 		counts = append(counts, n)

@@ -30,7 +30,6 @@ var standaloneWorkloads = []struct {
 	{"vectors", "exact search for nearest neighbours, compared with pgvector", runVectors},
 	{"subtables", "a query on one of 1,000 subtables of a partitioned table, and the time to drop one", runSubtables},
 	{indexBuilds, "index builds on 1,000,000 rows under load (ssmr only)", runIndexBuilds},
-	{"scaleout", "CPU time per transaction on 3, 6 and 12 nodes (ssmr only)", runScaleOut},
 	{"noisytenant", "the latency of tenants while another one scans, with and without a rate limit (ssmr only)", runNoisyTenant},
 	{"pauses", "the longest client pause during a join, splits and an election (ssmr only)", runPauses},
 	{"loadtraffic", "the rate of point updates during bulk loads into their table (ssmr only)", runLoadTraffic},
