@@ -482,14 +482,22 @@ func (t *Table) UniqueKey(columns []int) (x *Index, ok bool) {
 	return x, x != nil
 }
 
-// UniqueIndex is like UniqueKey, but ignores the primary key. It returns nil if no index qualifies.
-func (t *Table) UniqueIndex(columns []int) *Index {
+// UniqueIndex is like UniqueKey, but ignores the storage key. It returns nil if no index qualifies. The index of a declared primary key
+// wins over a redundant one, because only it finds rows through their placement groups.
+func (t *Table) UniqueIndex(columns []int) (found *Index) {
 	for i := range t.Indexes {
-		if x := &t.Indexes[i]; x.Unique && !x.Building && !x.Deferrable && x.Where == nil && sameColumns(x.Columns(), columns) {
-			return x
+		x := &t.Indexes[i]
+		if x.Unique && !x.Building && !x.Deferrable && x.Where == nil && (found == nil || x.Primary) && sameColumns(x.Columns(), columns) {
+			found = x
 		}
 	}
-	return nil
+	return found
+}
+
+// RepeatsPrimaryKey reports whether the index of the declared primary key can serve all lookups of x.
+func (t *Table) RepeatsPrimaryKey(x *Index) bool {
+	preferred := t.UniqueIndex(x.Columns())
+	return preferred != nil && preferred.Primary && !x.Primary
 }
 
 func sameColumns(key, columns []int) bool {

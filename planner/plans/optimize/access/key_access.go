@@ -115,7 +115,7 @@ func findGlobalIndex(p *core.Planner, a *plan.Access, terms []expr.Expr) {
 		if !x.Global() || x.InGroup && (x.Ordered || !a.Table.InSchemaGroup()) || x.Building || a.Entries != nil && !x.Unique || p.CheckCancelled() != nil {
 			continue
 		}
-		if given, ok := normalize.IndexCovers(p, x, terms); !ok || len(given) > 0 {
+		if given, ok := normalize.IndexCovers(p, x, terms); !ok || len(given) > 0 || a.Table.RepeatsPrimaryKey(x) {
 			continue
 		}
 		by, over := indexAsTable(p.Folder.Interrupt, a.Table, x, terms)
