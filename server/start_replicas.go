@@ -7,6 +7,7 @@ import (
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/changelog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/resource/spill"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
@@ -82,6 +83,7 @@ func (n *Node) openPartitions(context.Context) (err error) {
 		Incarnation: n.dir.Identity().Incarnation, Replicas: n.view.Replicas, RaftGroup: n.view.RaftGroupOf, Partitions: n.view.PartitionIDs,
 		LeaderTimeout: leaderWait(n.cfg.Timing), CurrentLeaderTimeout: n.view.PartitionLeaderWait, CursorAge: n.cfg.Limits.SnapshotAge,
 		CheckSpace: n.checkSpace, Logger: n.log.With("part", "partitions"), CrashPoints: n.cfg.Env.CrashPoints,
+		Has: func(f format.Feature) bool { return n.view.Cache.Catalog().Cluster.Has(f) },
 	}, n.peers.Transport, n.replicas.service)
 	if err != nil {
 		return err

@@ -85,6 +85,12 @@ var FrozenSortKeys = Feature{14}
 // RivalLookups adds command.IndexLookup.Rivals.
 var RivalLookups = Feature{14}
 
+// NodeWaits adds the request for the waits in all partitions that a node leads.
+var NodeWaits = Feature{14}
+
+// DelegatedRoutines lets a delegated statement run functions and triggers.
+var DelegatedRoutines = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

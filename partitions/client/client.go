@@ -33,6 +33,7 @@ type Client struct {
 	delegations Delegations
 	// watchedWaits is waitsAcrossRaftGroups, stored so that a lock request need not allocate it.
 	watchedWaits func() []deadlock.Source
+	lockWaits    *deadlock.Readings
 
 	mu             sync.RWMutex // guards the fields below
 	clientSessions map[object.PartitionID]*clientSession
@@ -75,6 +76,7 @@ func New(cfg Config, network rpc.Network, local Local) (*Client, error) {
 	}
 	c.Tasks.ctx, c.Tasks.stop = context.WithCancel(context.Background())
 	c.delegations.init(c)
+	c.lockWaits = deadlock.NewReadings(c.readLockWaits, &c.Tasks)
 	c.watchedWaits = c.waitsAcrossRaftGroups
 	rpc.RegisterClient(network, struct {
 		*TransactionTable

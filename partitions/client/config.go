@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/partitions/rpc"
@@ -23,6 +24,8 @@ type Config struct {
 	// Partitions lists all partitions, for deadlock detection. If it is nil, only the partitions that this node has
 	// contacted are checked.
 	Partitions func() []object.PartitionID
+	// Has reports whether the cluster has a feature. If it is nil, the cluster has all of them.
+	Has func(format.Feature) bool
 	// CheckSpace rejects writes before they are sent.
 	CheckSpace rpc.SpaceCheck
 	// LeaderTimeout is how long a partition may be without a responsive leader before calls to it fail. Calls that

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/format/formattest"
 	"github.com/ssmr/ssmr/internal/lib/wire"
@@ -138,6 +139,11 @@ func TestFormats(t *testing.T) {
 	})
 	check("escalate locks", command.AppendLockResponse(nil, granted), granted, func() (any, error) {
 		return c.Lock(ctx, p, &command.LockRequest{Owner: owner, Mode: command.ForUpdate, Wait: command.LockSkips, IDs: []object.ID{rowlocks.RangeName(1, 2), "id"}})
+	})
+	g.Constants("partition methods of version 14", formattest.Names{"lock waits": MethodLockWaits})
+	other := object.TransactionID{Node: "b", Incarnation: 1, Sequence: 3}
+	check("lock waits", appendTransaction(appendTransaction([]byte{1}, owner), other), []deadlock.Wait{{Waiter: owner, Holder: other}}, func() (any, error) {
+		return c.LockWaits(ctx)
 	})
 	check("unlock", nil, nil, func() (any, error) { return nil, c.Unlock(ctx, p, owner, []object.ID{"id"}) })
 }

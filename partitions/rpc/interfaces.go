@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -58,6 +59,9 @@ type Locks interface {
 	Lock(ctx context.Context, p object.PartitionID, l *command.LockRequest) (*command.LockResponse, error)
 	// Unlock releases the locks of owner on ids. If ids is nil, it releases all its locks in the partition's Raft group.
 	Unlock(ctx context.Context, p object.PartitionID, owner object.TransactionID, ids []object.ID) error
+	// LockWaits returns the waits for row locks and for prepared transactions, in all partitions that the node leads. It needs
+	// format.NodeWaits.
+	LockWaits(ctx context.Context) ([]deadlock.Wait, error)
 	// HandOverLocks returns the locks that the node had as the leader of a Raft group in a term, once that term is over.
 	HandOverLocks(ctx context.Context, group object.RaftGroupID, term uint64) ([]*rowlocks.Request, error)
 }

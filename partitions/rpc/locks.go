@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -137,4 +138,30 @@ func DecodeCheckpoint(b []byte) (*rowlocks.Checkpoint, error) {
 		checkpoint.Held[owner] = in.grant()
 	}
 	return checkpoint, in.Done()
+}
+
+// LockWaits implements Service.
+func (r Remote) LockWaits(ctx context.Context) ([]deadlock.Wait, error) {
+	answer, err := r.Call(ctx, r.Node, MethodLockWaits, nil)
+	if err != nil {
+		return nil, err
+	}
+	var list []deadlock.Wait
+	in := newWireDecoder(answer)
+	for range in.Count(2) {
+		list = append(list, deadlock.Wait{Waiter: in.transaction(), Holder: in.transaction()})
+	}
+	return list, in.Done()
+}
+
+func (s handlers) handleLockWaits(ctx context.Context, _ object.NodeID, req []byte) ([]byte, error) {
+	if len(req) > 0 {
+		return nil, ErrMalformed
+	}
+	list, err := s.LockWaits(ctx)
+	answer := binary.AppendUvarint(nil, uint64(len(list)))
+	for _, w := range list {
+		answer = appendTransaction(appendTransaction(answer, w.Waiter), w.Holder)
+	}
+	return answer, err
 }

@@ -40,6 +40,7 @@ const (
 	MethodReadChanges     uint16 = 0x0125
 
 	MethodListPlacementGroups uint16 = 0x0126
+	MethodLockWaits           uint16 = 0x0127
 
 	MethodDelegate uint16 = 0x0130
 	MethodRevoke   uint16 = 0x0131
@@ -93,6 +94,7 @@ func RegisterService(network Network, local Service, checkAssign func([]byte) er
 	network.Handle(MethodInstallation, s.handleInstallation)
 	network.Handle(MethodLock, s.handleLock)
 	network.Handle(MethodUnlock, s.handleUnlock)
+	network.Handle(MethodLockWaits, s.handleLockWaits)
 	network.Handle(MethodHandOverLocks, s.handleHandOverLocks)
 	network.Handle(MethodPlacementGroupSizes, s.handlePlacementGroupSizes)
 	network.Handle(MethodListPlacementGroups, s.handleListPlacementGroups)

@@ -1,12 +1,14 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
 	"time"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
 	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
@@ -251,4 +253,14 @@ func (s handlers) handleListPlacementGroups(ctx context.Context, _ object.NodeID
 		answer = binary.AppendVarint(binary.AppendVarint(wire.AppendBytes(answer, id), size.Objects), size.Bytes)
 	}
 	return answer, nil
+}
+
+// WaitsOf returns the waits of transactions as edges between their owners.
+func WaitsOf(transactions []Transaction) (list []deadlock.Wait) {
+	for _, t := range transactions {
+		for _, holder := range t.WaitsFor {
+			list = append(list, deadlock.Wait{Waiter: cmp.Or(t.Owner, t.ID), Holder: holder})
+		}
+	}
+	return list
 }

@@ -2,24 +2,33 @@ package service
 
 import (
 	"context"
-	"time"
+	"maps"
+	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
+	"github.com/ssmr/ssmr/internal/coordination/deadlock"
+	"github.com/ssmr/ssmr/internal/coordination/rowlocks"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/rpc"
+	"github.com/ssmr/ssmr/partitions/state"
 )
 
 // maxListedLocks limits the number of locks that a partition lists.
 const maxListedLocks = 4096
 
-func (r *replica) inspect(now time.Time, locks bool) rpc.Inspection {
-	var out rpc.Inspection
-	for _, t := range append(r.machine.Transactions(), r.lockingTransactions()...) {
-		out.Transactions = append(out.Transactions, rpc.Transaction{
+func (r *replica) describeTransactions(transactions []state.TransactionInfo) (list []rpc.Transaction) {
+	now := r.cfg.Clock.Now()
+	for _, t := range transactions {
+		list = append(list, rpc.Transaction{
 			ID: t.ID, Partition: r.id, State: t.State, Owner: t.Owner, Participants: t.Participants,
 			Waiting: t.Waiting, WaitsFor: t.WaitsFor, Age: r.age(t.ID, now),
 		})
 	}
+	return list
+}
+
+func (r *replica) inspect(locks bool) rpc.Inspection {
+	out := rpc.Inspection{Transactions: r.describeTransactions(append(r.machine.Transactions(), r.lockingTransactions()...))}
 	if !locks {
 		return out
 	}
@@ -55,7 +64,29 @@ func (s *Service) Inspect(_ context.Context, p object.PartitionID, locks bool) (
 	if err != nil {
 		return rpc.Inspection{}, err
 	}
-	return r.inspect(s.cfg.Clock.Now(), locks), nil
+	return r.inspect(locks), nil
+}
+
+// LockWaits implements rpc.Service.
+func (s *Service) LockWaits(context.Context) (list []deadlock.Wait, _ error) {
+	s.mu.RLock()
+	replicas := slices.Collect(maps.Values(s.replicas))
+	s.mu.RUnlock()
+	listed := make(map[*rowlocks.Table]bool) // the partitions of a Raft group share a table
+	for _, r := range replicas {
+		table, err := r.rowLocks()
+		if err != nil { // another node leads the partition
+			continue
+		}
+		if r.machine.HasWaiters() {
+			list = append(list, rpc.WaitsOf(r.describeTransactions(r.machine.Transactions()))...)
+		}
+		if !listed[table] {
+			listed[table] = true
+			list = append(list, table.Waits()...)
+		}
+	}
+	return list, nil
 }
 
 // Installation implements rpc.Service.

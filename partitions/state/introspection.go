@@ -128,6 +128,13 @@ func (m *Machine) Transactions(states ...command.TransactionState) []Transaction
 	return list
 }
 
+// HasWaiters reports whether a command is waiting for a lock. It may be called at any time.
+func (m *Machine) HasWaiters() bool {
+	m.transactions.mu.Lock()
+	defer m.transactions.mu.Unlock()
+	return len(m.locks.Waiters()) > 0
+}
+
 // Locks lists up to limit locks that are held or waited for: object locks in ascending order, then range locks. It
 // may be called at any time.
 func (m *Machine) Locks(limit int) []locks.Info {

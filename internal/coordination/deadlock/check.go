@@ -37,6 +37,9 @@ func Check(ctx context.Context, w Waiter, sources []Source) *pgerror.Error {
 	if cycle == nil {
 		return nil
 	}
+	if w.Yields { // a phantom cycle costs it only a restart, and it must give up before the other members have confirmed the cycle
+		return Error(cycle)
+	}
 	// Every second reading begins after all first readings have ended. Waits that appear in both thus overlap in time.
 	var again []Source
 	for _, s := range sources {

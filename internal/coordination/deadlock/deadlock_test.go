@@ -3,6 +3,8 @@ package deadlock
 import (
 	"context"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,5 +88,70 @@ func TestSuspect(t *testing.T) {
 	sources = append(sources, sourcesOf(edge(3, 1, TableLock))...)
 	if holder, _ := Suspect(t.Context(), w, sources); holder != txn(3) {
 		t.Errorf("got the suspect %v, want %v", holder, txn(3))
+	}
+}
+
+type testTasks struct{ *testing.T }
+
+func (testTasks) Go(f func()) bool {
+	go f()
+	return true
+}
+
+func TestWaitersShareReadings(t *testing.T) {
+	for _, waiters := range []uint64{10, 1000} {
+		synctest.Test(t, func(t *testing.T) {
+			var queue []Wait
+			for n := range waiters {
+				queue = append(queue, edge(n+1, n, RowLock))
+			}
+			var count atomic.Int64
+			readings := NewReadings(func(context.Context) []Wait {
+				count.Add(1)
+				time.Sleep(50 * time.Millisecond)
+				return queue
+			}, testTasks{t})
+			var waiting sync.WaitGroup
+			for n := range waiters {
+				waiting.Go(func() {
+					time.Sleep(time.Duration(n) * time.Millisecond)
+					_, watch := StartWatch(t.Context(), Waiter{ID: txn(n + 1)}, func() []Source { return []Source{{Read: readings.Cyclic}} })
+					time.Sleep(3 * time.Second)
+					if err := watch.Stop(); err != nil {
+						t.Errorf("a queue without a cycle caused %v", err)
+					}
+				})
+			}
+			waiting.Wait()
+			time.Sleep(time.Second)
+			if n := count.Load(); n == 0 || n > 10 {
+				t.Errorf("%d waiters caused %d readings in four seconds, want 1 to 10", waiters, n)
+			}
+		})
+	}
+}
+
+func TestSharedReadingBeginsAfterItsCall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var holder atomic.Uint64
+		readings := NewReadings(func(context.Context) []Wait {
+			defer time.Sleep(10 * time.Millisecond)
+			return []Wait{edge(9, holder.Load(), RowLock)}
+		}, testTasks{t})
+		go readings.All(t.Context())
+		time.Sleep(time.Millisecond)
+		holder.Store(1)
+		if got := readings.All(t.Context()); !slices.Equal(got, []Wait{edge(9, 1, RowLock)}) {
+			t.Errorf("got the outdated waits %v", got)
+		}
+		time.Sleep(time.Second)
+	})
+}
+
+func TestLeadingToCycles(t *testing.T) {
+	kept := []Wait{edge(1, 2, RowLock), edge(2, 3, RowLock), edge(3, 1, RowLock), edge(4, 1, RowLock)}
+	dropped := []Wait{edge(2, 5, RowLock), edge(5, 6, RowLock), edge(5, 6, RowLock), edge(7, 5, RowLock)}
+	if got := leadingToCycles(slices.Concat(dropped, kept)); !slices.Equal(got, kept) {
+		t.Errorf("got %v, want %v", got, kept)
 	}
 }

@@ -20,6 +20,11 @@
 // A transaction that waits for a row lock is thus never the victim of a mixed cycle, and needs only the partitions as sources.
 // The most frequent waits therefore do not load the oracle.
 //
+// # Cost
+//
+// The waiters of a node share its [Readings] of the row locks. A reading sends one request to each node, which answers with the waits
+// in all Raft groups that it leads. The pause between two readings grows with their duration, so overload makes them rarer.
+//
 // # Phantom cycles
 //
 // The sources answer at different instants, so their waits can form a cycle that never existed. A deadlock lasts until a

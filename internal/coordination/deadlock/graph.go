@@ -93,3 +93,33 @@ func (g graph) findCycle(start object.TransactionID) []Wait {
 	}
 	return search(start)
 }
+
+// leadingToCycles returns the waits that are on a cycle, or on a path to one. It takes linear time.
+func leadingToCycles(waits []Wait) (remaining []Wait) {
+	holders := make(map[object.TransactionID]int) // for each waiter, the number of its holders that may be blocked forever
+	waiters := make(map[object.TransactionID][]object.TransactionID)
+	for _, w := range waits {
+		holders[w.Waiter]++
+		waiters[w.Holder] = append(waiters[w.Holder], w.Waiter)
+	}
+	var unblocked []object.TransactionID
+	for holder := range waiters {
+		if holders[holder] == 0 {
+			unblocked = append(unblocked, holder)
+		}
+	}
+	for ; len(unblocked) > 0; unblocked = unblocked[1:] {
+		for _, waiter := range waiters[unblocked[0]] {
+			holders[waiter]--
+			if holders[waiter] == 0 {
+				unblocked = append(unblocked, waiter)
+			}
+		}
+	}
+	for _, w := range waits {
+		if holders[w.Holder] > 0 {
+			remaining = append(remaining, w)
+		}
+	}
+	return remaining
+}

@@ -26,7 +26,7 @@ type Oracle interface {
 
 // Partitions knows the waits for row locks. See partitions.Client.
 type Partitions interface {
-	WaitSources() []deadlock.Source
+	WaitSource() deadlock.Source
 }
 
 // Leader reaches the oracle's leader. See oracle.Client.
@@ -86,10 +86,10 @@ func New(cfg Config) (_ *Service, err error) {
 		},
 		AskLeader: cfg.Leader.Call,
 		OtherWaits: func() []deadlock.Source {
-			return append(cfg.Partitions.WaitSources(), deadlock.Source{Kind: deadlock.TableLock, Read: func(ctx context.Context) []deadlock.Wait {
+			return []deadlock.Source{cfg.Partitions.WaitSource(), {Kind: deadlock.TableLock, Read: func(ctx context.Context) []deadlock.Wait {
 				waits, _ := cfg.Oracle.ReportFenceWait(ctx, object.TransactionID{}, object.TransactionID{})
 				return waits
-			}})
+			}}}
 		},
 		Terminate: cfg.Terminate, Logger: cfg.Logger,
 	})

@@ -98,5 +98,5 @@ func (s *Service) checkSchemaWait(ctx context.Context, waiter, holder object.Tra
 
 // OtherWaits returns the sources of all waits except those for table locks and schema changes.
 func OtherWaits(p Partitions, l Leader) []deadlock.Source {
-	return append(p.WaitSources(), advisory.WaitSource(l.Call))
+	return []deadlock.Source{p.WaitSource(), advisory.WaitSource(l.Call)}
 }
