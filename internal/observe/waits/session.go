@@ -36,6 +36,7 @@ type Name struct{ Type, Event string }
 // statements always wait for.
 var names = [running]Name{
 	RateLimit: {"Timeout", "RateLimit"},
+	Admission: {"IPC", "Admission"},
 	Memory:    {"IPC", "Memory"},
 	Move:      {"IPC", "Move"},
 	Leader:    {"IPC", "LeaderElection"},

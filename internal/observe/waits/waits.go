@@ -18,6 +18,7 @@ const (
 	RowLock                   // a lock on a row or a key range
 	AdvisoryLock              // pg_advisory_lock and its variants
 	RateLimit                 // the rate limit of a placement group
+	Admission                 // a turn on an overloaded node
 	Memory                    // memory that other sessions hold
 	Move                      // rows that are moving to their partition
 	Leader                    // the election of a partition's leader
@@ -34,7 +35,7 @@ const (
 // String returns the event's name in the log.
 func (e Event) String() string {
 	return [...]string{
-		"table lock", "row lock", "advisory lock", "rate limit", "memory", "move", "leader election", "retry backoff",
+		"table lock", "row lock", "advisory lock", "rate limit", "admission", "memory", "move", "leader election", "retry backoff",
 		"placement policy", "oracle", "replication", "other node", "client", "pg_sleep", "running",
 	}[e]
 }

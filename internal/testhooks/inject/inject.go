@@ -14,6 +14,7 @@ const (
 	StaleEvaluation      Error = "stale-evaluation"      // the leader's evaluation of a command is stale
 	NotArrived           Error = "not-arrived"           // an object is still moving to its partition
 	Busy                 Error = "busy"                  // a partition has no capacity for a command
+	Overload             Error = "overload"              // a new statement waits for admission
 	ReadFailed           Error = "read-failed"           // no replica can serve a read, so the statement restarts
 	CursorLost           Error = "cursor-lost"           // a scan loses its cursor between two chunks
 	SnapshotLost         Error = "snapshot-lost"         // a pinned snapshot cannot be read
@@ -32,7 +33,7 @@ const (
 func Errors() []Error {
 	return []Error{
 		Conflict, Deadlock, LocksLost, PrepareLocked, StaleDescriptor, StaleLocation, StaleEvaluation,
-		NotArrived, Busy, ReadFailed, CursorLost, SnapshotLost, SnapshotInconsistent, NotLeader,
+		NotArrived, Busy, Overload, ReadFailed, CursorLost, SnapshotLost, SnapshotInconsistent, NotLeader,
 		RequestLost, ReplyLost, LeaderTimeout, OracleNotLeader, OracleRequestLost, OracleReplyLost, ConnectionLost,
 	}
 }
