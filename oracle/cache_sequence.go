@@ -55,17 +55,17 @@ func (c *Cache) withSequence(ctx context.Context, id object.OID, fn func(*catalo
 // the call if the sequence is ordered. With local_to_group and CACHE, they follow only those of this node.
 // The error is 2200H if the sequence is exhausted.
 func (c *Cache) AllocateSequence(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
-	return c.allocate(ctx, id, int64(count), false)
+	return c.allocate(ctx, id, int64(count), false, nil)
 }
 
 // AllocateOrdered is like AllocateSequence, but treats any sequence as ordered.
 func (c *Cache) AllocateOrdered(ctx context.Context, id object.OID, count int) (catalog.SequenceBlock, error) {
-	return c.allocate(ctx, id, int64(count), true)
+	return c.allocate(ctx, id, int64(count), true, nil)
 }
 
 // allocate takes values from the node's block, provided that it was requested less than a lease before this call began.
-// For ordered values the lease is 0, so only callers that were already waiting share a request.
-func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordered bool) (values catalog.SequenceBlock, err error) {
+// For ordered values the lease is 0, so only callers that were already waiting share a request. t may be nil.
+func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordered bool, t *Tentative) (values catalog.SequenceBlock, err error) {
 	if count <= 0 || count > state.MaxSequenceBlock {
 		return values, pgerror.New(pgerror.ProgramLimitExceeded, "a statement can allocate between 1 and %d sequence values, not %d", state.MaxSequenceBlock, count)
 	}
@@ -86,6 +86,7 @@ func (c *Cache) allocate(ctx context.Context, id object.OID, count int64, ordere
 			wakeUp(c.sequences.standing)
 		}
 		values = b.take(count, began)
+		t.note(b, values)
 		b.demand.Add(-count) // before the next caller gets the lock
 		return false, nil
 	})

@@ -133,6 +133,7 @@ type sequenceBlock struct {
 	// them, because a reset of the sequence would then not wait.
 	lease    time.Duration
 	usage    blockUsage
+	takes    uint64        // the number of calls of take
 	shared   bool          // another node has used the sequence between the last two answers
 	standing standingState // zero unless this is a standing block
 }
@@ -178,6 +179,7 @@ func (b *sequenceBlock) add(answer state.SequenceAllocation) {
 // take removes up to n values for a call that began at the given time.
 func (b *sequenceBlock) take(n int64, began time.Time) catalog.SequenceBlock {
 	values := b.Cut(n)
+	b.takes++
 	b.usage.values += values.N
 	b.usage.last = began
 	return values

@@ -121,8 +121,19 @@ func (s *Service) returnReserve(ctx context.Context, reserve *sequenceBlock) {
 
 func (s *Service) handleReturnSequenceValues(ctx context.Context, req []byte) ([]byte, error) {
 	c, err := state.DecodeCommand(req)
-	if _, ok := c.(*state.ReturnSequenceValues); !ok || err != nil {
+	returned, ok := c.(*state.ReturnSequenceValues)
+	if !ok || err != nil {
 		return nil, codec.ErrMalformed
+	}
+	reserve := s.reserves.block(returned.Sequence)
+	if err := reserve.lock(ctx); err != nil {
+		return nil, err
+	}
+	defer reserve.unlock()
+	// If the reserve follows the values, both go back in one command. It starts a new epoch, so a resent request has no effect.
+	follows := reserve.definition.State == returned.State && reserve.state.Epoch == returned.Epoch && reserve.First-reserve.Step == returned.Reserved
+	if follows && reserve.N > 0 {
+		returned.Reserved = reserve.giveUp().Reserved
 	}
 	_, err = s.propose(ctx, c)
 	return nil, err

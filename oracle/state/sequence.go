@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/lib/wire"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
@@ -107,10 +108,19 @@ func (t *applyContext) allocate(c *AllocateSequence) SequenceAllocation {
 // return the same values after another node has reserved them.
 func (t *applyContext) returnValues(c *ReturnSequenceValues) {
 	d, s := t.sequence(c.Sequence, c.State)
-	if d == nil || s.Epoch != c.Epoch || !s.Called || s.Last != c.Reserved || c.Used < d.Sequence.Min || c.Used > d.Sequence.Max {
+	if d == nil || s.Epoch != c.Epoch || !s.Called || s.Last != c.Reserved {
 		return
 	}
-	s.Last, s.Epoch = c.Used, s.Epoch+1
+	inRange := func(v int64) bool { return v >= d.Sequence.Min && v <= d.Sequence.Max }
+	switch first := c.Used + d.Sequence.Increment; {
+	case inRange(c.Used):
+		s.Last = c.Used
+	case inRange(first) && !d.Sequence.Cycle && t.cluster.Has(format.DelegatedRoutines): // even the first value is unused
+		s.SequencePosition = catalog.SequencePosition{Last: first}
+	default:
+		return
+	}
+	s.Epoch++
 	t.setSequence(c.State, s)
 }
 
