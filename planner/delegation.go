@@ -3,22 +3,13 @@ package planner
 import (
 	"cmp"
 	"context"
-	"strings"
-	"sync"
 
 	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/object"
-	"github.com/ssmr/ssmr/internal/sql/datum"
-	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
-	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
-	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/plans/plan"
-	"github.com/ssmr/ssmr/planner/session/prepared"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/session/settings"
-	"github.com/ssmr/ssmr/planner/syntax/dialect/lexer"
-	"github.com/ssmr/ssmr/planner/sysviews/activity"
 )
 
 // describeForDelegate implements stmt.Settings.Describe.
@@ -72,151 +63,20 @@ func (s *Session) encodeForDelegate(snap *catalog.Snapshot) string {
 	return cached.Text
 }
 
-// proxySession stands in for the sessions of other nodes that have the same delegation.Session. It runs one statement at a
-// time, holds nothing in between, and does not appear in pg_stat_activity.
-type proxySession struct {
-	*Session
-	cancel context.CancelCauseFunc // ends the running statement
-}
-
-// maxIdleProxies limits the proxy sessions that a node keeps for reuse.
-const maxIdleProxies = 256
-
-// proxyPool holds the idle proxy sessions, by their encoded delegation.Session.
-type proxyPool struct {
-	mu    sync.Mutex // guards the fields below
-	idle  map[string][]*proxySession
-	count int
-}
-
-func (pp *proxyPool) take(key string) *proxySession {
-	pp.mu.Lock()
-	defer pp.mu.Unlock()
-	list := pp.idle[key]
-	if len(list) == 0 {
-		return nil
+// offerRoutines tells the executor whether a delegate could run the routines of the client's statement.
+func (r *statementRun) offerRoutines(p *plan.Plan, settings *statementSettings) {
+	s := r.s
+	if !p.Routines.Any() || s.frame.Outer != nil || settings.current.Delegation == delegation.Off {
+		return
 	}
-	pp.idle[key], pp.count = list[:len(list)-1], pp.count-1
-	return list[len(list)-1]
-}
-
-func (pp *proxyPool) put(key string, s *proxySession) {
-	pp.mu.Lock()
-	defer pp.mu.Unlock()
-	if pp.idle == nil || max(pp.count, len(pp.idle)) >= maxIdleProxies {
-		pp.idle, pp.count = make(map[string][]*proxySession), 0
+	hasSnapshot := s.tx.Isolation() == txn.RepeatableRead || s.tx.Modes.ReadOnly
+	if hasSnapshot || s.routines.ConfinesCode() || s.portals.HasOthers() || s.catalog.Current().Schema(s.names.TempSchema) != nil {
+		return
 	}
-	pp.idle[key], pp.count = append(pp.idle[key], s), pp.count+1
-}
-
-func (b *Backend) openProxy(encoded string) (*proxySession, error) {
-	if s := b.proxies.take(encoded); s != nil {
-		return s, nil
-	}
-	d, err := delegation.DecodeSession([]byte(encoded))
-	if err != nil {
-		return nil, err
-	}
-	s := new(proxySession)
-	if s.Session, err = newSession(b, session.Startup{User: d.Login.Name, Database: d.Database, Memory: b.cfg.Memory.Open()}); err != nil {
-		return nil, err
-	}
-	s.conn.Activity, s.catalog.Database, s.names.TempSchema = new(activity.Entry), d.DatabaseOID, cmp.Or(d.TempSchema, s.names.TempSchema)
-	s.identity.Login, s.identity.AssumedRoles = d.Login.ID, map[string]object.RoleID{d.User.Name: d.User.ID, d.Current.Name: d.Current.ID}
-	s.settings.Values = settings.NewValues(s.conn.Memory) // without this node's defaults
-	for _, v := range d.Settings {
-		s.settings.Values.SetInitial(v.Key, v.Value)
-	}
-	s.restrictFunctions()
-	s.refreshSettings()
-	return s, nil
-}
-
-// restrictFunctions leaves only the functions that give the same result as in the client's session. A call of any other fails
-// with 0A000, so that the statement runs there.
-func (s *proxySession) restrictFunctions() {
-	all := s.functions
-	s.functions = sqlfn.Session{
-		Database: all.Database, Version: all.Version, Clock: all.Clock, CheckSchemaUsage: all.CheckSchemaUsage, Privilege: all.Privilege,
-		Setting: func(name string) (string, bool) {
-			if strings.HasPrefix(strings.ToLower(name), "transaction") {
-				s.cancel(delegation.ErrUnsuitable)
-			}
-			return all.Setting(name)
-		},
-		Channels: func() []string {
-			s.cancel(delegation.ErrUnsuitable)
-			return nil
-		},
-	}
-}
-
-// RunDelegated runs a statement that a session of another node has delegated, and returns the encoded delegation.Reply.
-func (b *Backend) RunDelegated(ctx context.Context, message []byte) []byte {
-	reply, err := b.runDelegated(ctx, message)
-	if err != nil {
-		reply = &delegation.Reply{Verdict: delegation.Interrupted}
-	}
-	return delegation.AppendReply(make([]byte, 0, 512), reply)
-}
-
-func (b *Backend) runDelegated(ctx context.Context, message []byte) (*delegation.Reply, error) {
-	request, err := delegation.DecodeRequest(message)
-	if err != nil {
-		return nil, err
-	}
-	if b.deps.Catalog.Catalog().Version != request.CatalogVersion {
-		return nil, routing.ErrReplan
-	}
-	s, err := b.openProxy(request.Session)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := s.run(ctx, request)
-	b.proxies.put(request.Session, s)
-	return reply, err
-}
-
-func (s *proxySession) run(ctx context.Context, request *delegation.Request) (_ *delegation.Reply, err error) {
-	ctx, s.cancel = context.WithCancelCause(ctx)
-	defer func() {
-		s.cancel(nil)
-		s.endCall()
-		s.frame.ReleaseMemory()
-		s.conn.Memory.Close()
-	}()
-	s.conn.ChargeTo(s.identity.QuotaRole()) // the role may have been altered while the proxy was idle
-	f := &s.functions
-	f.PID, f.TransactionTime, f.StatementTime, f.LastUUIDTime = request.PID, request.TransactionTime, request.StatementTime, request.LastUUIDTime
-	s.frame.Ctx, s.catalog.CaughtUp, s.settings.Derived.Format.Now = ctx, false, request.TransactionTime
-	var p *plan.Plan
-	params := request.Params
-	if request.Text != "" {
-		if p, params, err = s.plan(ctx, &request.Statement); err != nil {
-			return nil, err
-		}
-	}
-	return s.backend.deps.Executor.RunDelegated(ctx, request, p, params, s.settings.Derived.Execution), nil
-}
-
-// plan returns the plan of a delegated statement, and the values of its parameters.
-func (s *proxySession) plan(ctx context.Context, d *delegation.Statement) (p *plan.Plan, params []datum.Datum, err error) {
-	st := &prepared.Statement{Text: d.Text, Declared: d.Types}
-	if err := s.frame.PlanningMemory.Set(ctx, lexer.EstimateMemory(ctx, st.Text)); err != nil {
-		return nil, nil, err
-	}
-	if err := s.planner.Analyze(ctx, st); err != nil {
-		return nil, nil, err
-	}
-	if p, params = st.Plan, d.Params; st.Literals != nil {
-		params = st.Literals
-	}
-	if p == nil || st.Snap.Version != d.CatalogVersion || len(params) != len(p.Params) {
-		return nil, nil, routing.ErrReplan
-	}
-	s.settings.Derived.Execution.Planning = st.PlanningTime
-	if p.HasVariants() {
-		p, err = s.planner.VariantFor(ctx, st, params, true)
-	}
-	return p, params, err
+	// Other sessions may wait for advisory locks, so the deadlock detector must know the routines as the session's transaction. A
+	// restart could not undo the release of such a lock either.
+	free := !s.advisory.HoldsAny()
+	own := settings.edit()
+	own.Isolation = s.tx.Isolation()
+	own.Calls = delegation.Calls{Portable: true, Alone: r.ownsTxn && free, MayRedirect: r.redirect == nil && free, Redirect: r.redirect}
 }

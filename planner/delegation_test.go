@@ -38,7 +38,6 @@ func delegatedCount(b *Backend) (n int64) {
 	return n
 }
 
-// TestDelegationChangesNoResult runs a script with and without delegation. A line starts with + if the delegate must execute it.
 func TestDelegationChangesNoResult(t *testing.T) {
 	const script = `+INSERT INTO book (author) VALUES (1), (2) RETURNING id
 		SELECT currval('book_id_seq'), lastval()
@@ -82,6 +81,68 @@ func TestDelegationChangesNoResult(t *testing.T) {
 		DELETE FROM book WHERE id > 100
 		COMMIT
 		+SELECT * FROM book LEFT JOIN review ON review.book = book.id ORDER BY 1`
+	compareDelegated(t, script)
+}
+
+func TestDelegatedRoutinesChangeNoResult(t *testing.T) {
+	compareDelegated(t, `CREATE FUNCTION run(sql text) RETURNS void LANGUAGE plpgsql AS 'BEGIN EXECUTE sql; END'
+		CREATE FUNCTION value(sql text, OUT v text) LANGUAGE plpgsql AS 'BEGIN EXECUTE sql INTO v; END'
+		CREATE FUNCTION try(sql text) RETURNS text LANGUAGE plpgsql AS 'BEGIN RETURN value(sql); EXCEPTION WHEN OTHERS THEN RETURN SQLSTATE; END'
+		CREATE FUNCTION titles() RETURNS SETOF int STABLE LANGUAGE plpgsql AS 'DECLARE b int; BEGIN FOR b IN SELECT id FROM book ORDER BY 1 LOOP RETURN NEXT b; END LOOP; END'
+		CREATE FUNCTION count_book() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE author SET books = books + 1 WHERE id = NEW.author; RETURN NULL; END'
+		CREATE TRIGGER counted AFTER INSERT ON book FOR EACH ROW EXECUTE FUNCTION count_book()
+		+INSERT INTO book (author) VALUES (1), (2) RETURNING id
+		SELECT currval('book_id_seq'), lastval()
+		+SELECT value('INSERT INTO book (author) VALUES (1) RETURNING id'), value('SELECT lastval()'), nextval('author_id_seq')
+		SELECT currval('book_id_seq'), lastval()
+		SELECT value('SELECT lastval()')
+		SELECT try('SELECT currval(''book_id_seq'')')
+		+SELECT * FROM titles()
+		+SELECT try('INSERT INTO book VALUES (50, 9) RETURNING id'), try('INSERT INTO book VALUES (50, 2) RETURNING id')
+		+SELECT run('INSERT INTO book VALUES (51, 1)'), run('INSERT INTO book VALUES (51, 1)')
+		SELECT try('SELECT set_config(''app.name'', ''a'', false)')
+		SELECT try('SELECT count(*) FROM pg_class WHERE relname = ''book''')
+		SELECT run('DO ''BEGIN RAISE NOTICE ''''hello''''; END''')
+		SELECT run('CREATE TABLE shelf (id int PRIMARY KEY)')
+		CREATE FUNCTION fail(code text) RETURNS void LANGUAGE plpgsql AS 'BEGIN RAISE ''no'' USING ERRCODE = code, HINT = ''why''; END'
+		CREATE FUNCTION warn() RETURNS void LANGUAGE plpgsql AS 'BEGIN INSERT INTO shelf VALUES (1); RAISE WARNING ''once''; END'
+		+SELECT fail('P0001')
+		SELECT fail('40001')
+		SELECT warn()
+		CREATE FUNCTION owner_sees() RETURNS text SECURITY DEFINER SET app.name = 'x' LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT concat(count(*), current_user, current_setting(''app.name'')) FROM author); END'
+		SET ROLE reader
+		+SELECT owner_sees(), value('SELECT count(*) || current_user FROM author')
+		SELECT try('SELECT count(*) FROM book')
+		RESET ROLE
+		CREATE FUNCTION open_books() RETURNS refcursor LANGUAGE plpgsql AS 'DECLARE c refcursor := ''c''; BEGIN OPEN c FOR SELECT id FROM book ORDER BY 1; RETURN c; END'
+		BEGIN
+		+INSERT INTO book VALUES (60, 1)
+		+SELECT * FROM titles()
+		SAVEPOINT s
+		+SELECT run('DELETE FROM author WHERE id = 2'), try('UPDATE author SET books = 1 / 0 RETURNING 1')
+		+SELECT run('UPDATE author SET books = 1 / 0')
+		ROLLBACK TO s
+		SELECT txid_current_if_assigned() IS NULL
+		SELECT open_books()
+		INSERT INTO book VALUES (61, 1)
+		FETCH ALL c
+		COMMIT
+		BEGIN
+		+SELECT run('INSERT INTO review VALUES (1, 99)')
+		+COMMIT
+		CREATE CONSTRAINT TRIGGER late AFTER INSERT ON book INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION count_book()
+		+INSERT INTO book VALUES (70, 2)
+		BEGIN
+		INSERT INTO book VALUES (71, 2)
+		COMMIT
+		BEGIN READ ONLY
+		SELECT run('DELETE FROM book')
+		ROLLBACK
+		+SELECT name, books, count(*) FROM author JOIN book ON author = author.id GROUP BY 1, 2 ORDER BY 1`)
+}
+
+// compareDelegated runs a script with and without delegation. A line starts with + if the delegate must execute it.
+func compareDelegated(t *testing.T, script string) {
 	atEachLevel(t, func(t *testing.T, cfg Config) {
 		b := newDelegatingBackend(t, cfg)
 		delegating, plain := connectDelegating(t, b), connect(t, newDelegatingBackend(t, cfg), nil)

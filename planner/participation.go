@@ -69,6 +69,7 @@ func (s *Session) execute(ctx context.Context, p *plan.Plan, params []datum.Datu
 	}
 	s.frame.InStep = true
 	e, err = x.Start(ctx, p, params, settings, s.tx.Ensure())
+	s.tx.MayWrite = s.tx.MayWrite || settings.Calls.Portable && s.tx.Txn.Locks.HasGrants() // the routines may have run elsewhere
 	return e, true, err
 }
 
@@ -184,7 +185,7 @@ func (r *statementRun) finishOwnTxn(ctx context.Context, err error) error {
 	if errors.Is(err, routing.ErrRestart) && txn.Err() == nil {
 		return err // keep the transaction, which may have kept locks for the next attempt
 	}
-	if err == nil {
+	if err == nil && (r.execution == nil || !r.execution.RanAloneElsewhere()) {
 		err = r.trackEffects(func() error { return s.commitWrites(ctx) }) // deferred triggers have effects
 	}
 	if err != nil {

@@ -4,11 +4,13 @@ import (
 	"context"
 
 	"github.com/ssmr/ssmr/internal/sql/datum"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/routines/calls"
 	"github.com/ssmr/ssmr/planner/routines/routine"
 	"github.com/ssmr/ssmr/planner/session/portals"
 	"github.com/ssmr/ssmr/planner/session/prepared"
+	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
 // routineStatements runs the statements of routines. It implements calls.Runner.
@@ -17,6 +19,9 @@ type routineStatements struct{ s *Session }
 // Run implements calls.Runner.
 func (x routineStatements) Run(ctx context.Context, st *prepared.Statement, nonAtomic bool, demand calls.Demand) (*routine.Result, error) {
 	s := x.s
+	if class := ast.ClassOf(st.Tree); s.isProxy && (class.Subject != ast.DataSubject || !class.BindsEarly) { // not a query or DML
+		return nil, delegation.ErrUnsuitable
+	}
 	r := &statementRun{s: s, st: st, nonAtomic: nonAtomic, streams: st.Cursor || demand.Loop, effects: s.frame.Effects.Nested()}
 	streamed := false
 	defer func() {

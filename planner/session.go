@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/session"
+	"github.com/ssmr/ssmr/planner/execute"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
@@ -45,6 +46,7 @@ type Session struct {
 	batch   batch
 	tx      txnblock.Block
 	owner   txn.Owner
+	isProxy bool   // see proxySession
 	endCall func() // the result of beginCall; stored so that it is allocated only once
 
 	catalog  sessionenv.Catalog
@@ -230,6 +232,9 @@ func (s *Session) refreshSettings() {
 			s.conn.SendNotice(sessionenv.SeverityOf(m.Code), pgerror.Error{Code: m.Code, Message: m.Message, Detail: m.Detail, Hint: m.Hint})
 		},
 	})
+	if s.isProxy {
+		execute.AdaptToProxy(s.settings.Derived.Execution)
+	}
 	s.roles.Refresh()
 }
 

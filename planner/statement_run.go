@@ -18,6 +18,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/session"
 	"github.com/ssmr/ssmr/internal/testhooks/planted"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn/keyhistory"
@@ -63,6 +64,7 @@ type statementRun struct {
 	replayed     bool                 // this run is part of a transaction replay
 	checksum     txnblock.RowChecksum // covers the returned rows if joined is true
 
+	redirect    *delegation.Redirect // the error of the first attempt, if it has shown where the rows of the routines are
 	confinement calls.Confinement
 	openedAt    keyhistory.Mark // for the query of a cursor; see CursorKey
 
@@ -220,6 +222,7 @@ func (r *statementRun) startOnce(ctx context.Context) error {
 		settings.edit().Isolation = s.tx.Isolation()
 	}
 	r.prepareFetches(ctx, p, &settings)
+	r.offerRoutines(p, &settings)
 	if r.st.Cursor {
 		r.openedAt = portals.TrackCursorKeys(&s.tx, p)
 	}
@@ -296,6 +299,14 @@ func (r *statementRun) prepareRestart(ctx context.Context, err error) error {
 		r.s.enterBlock()
 	} else if r.txnSerial != r.s.tx.Serial || r.s.batch.tookEffect { // a restart would lose or repeat the transaction's writes
 		return r.errAfterTransactionEnd(err)
+	}
+	if redirect, ok := errors.AsType[*delegation.Redirect](err); ok && r.s.frame.Outer == nil {
+		r.stop()
+		r.redirect = redirect
+		return r.undoEffects()
+	}
+	if r.s.isProxy && errors.Is(err, routing.ErrReplan) { // only the session's node may wait for a schema change
+		return err
 	}
 	if r.s.routines.ReadOnly() { // another attempt would read the same snapshot, so the calling statement is restarted
 		return err

@@ -29,6 +29,8 @@ type Environment struct {
 	Pause replication.PauseHook
 	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). The default measures it.
 	CPULoad func() float64
+	// Overloaded reports whether new statements should wait for admission. The default is admission.Overloaded.
+	Overloaded func() bool
 	// SharedHeap is true if other nodes run in the same process. The size of the heap then does not limit statements.
 	SharedHeap bool
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/ssmr/ssmr/internal/observe/trace"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/replication"
+	"github.com/ssmr/ssmr/internal/resource/admission"
 	"github.com/ssmr/ssmr/internal/storage"
 	"github.com/ssmr/ssmr/internal/transport"
 	"github.com/ssmr/ssmr/partitions/service"
@@ -194,7 +195,8 @@ func (n *Node) startExecutor(context.Context) error {
 		},
 		Await: n.sql.locks.RecordSchemaWait, ClaimTables: n.sql.locks.ClaimTables, LockLease: n.sql.locks, TryPolicy: trials.run,
 		Delegations: n.replicas.client.Delegations(), StatisticsPeers: statisticsPeers{n.peers}, KeyChangeAge: n.keyChangeAge,
-		Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
+		BeginTentative: func() txn.TentativeSequences { return n.view.Cache.BeginTentative() },
+		Admission:      admission.New(n.cfg.Env.Overloaded), Throttle: n.resources.Throttle, Sampler: n.sql.samples.Own, Samples: n.sql.samples, ResetSamples: n.sql.samples.Reset,
 	})
 	if err != nil {
 		return err

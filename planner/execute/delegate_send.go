@@ -154,14 +154,18 @@ func writesRows(p *plan.Plan) bool {
 	return !query || p.HasModifyingCTE()
 }
 
-// canDelegate reports whether a statement is a query or DML that runs no user code and computes its whole result at once.
+// mayWrite is like writesRows, but includes the statement's routines.
+func mayWrite(p *plan.Plan) bool { return writesRows(p) || p.Routines.MayWrite() }
+
+// canRunElsewhere reports whether a statement, which may belong to a routine, needs nothing of its session's node.
+func canRunElsewhere(p *plan.Plan) bool {
+	return isQueryOrDML(p) && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(p.ExecutedPlan().Root) &&
+		!writesSubtables(p.ExecutedPlan()) && !p.PrunedBySession
+}
+
+// canDelegate reports whether a client's statement can run elsewhere, and computes its whole result at once.
 func canDelegate(p *plan.Plan, settings *stmt.Settings) bool {
-	switch root := p.ExecutedPlan().Root; root.(type) {
-	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
-		return len(p.Tables) > 0 && !p.Routines.Any() && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(root) &&
-			!writesSubtables(p.ExecutedPlan()) && !p.PrunedBySession && !settings.Cursor && !settings.Internal && settings.Restarts == 0
-	}
-	return false
+	return (len(p.Tables) > 0 || p.Routines.Any()) && canRunElsewhere(p) && !settings.Cursor && !settings.Internal && settings.Restarts == 0
 }
 
 // writesSubtables reports whether a statement may write to tables that it has not locked in advance.
@@ -174,6 +178,9 @@ func readsDividedTable(p *plan.Plan) bool {
 // needsSeveralRounds reports whether a statement may send more than one round of requests to a single partition.
 func (e *Execution) needsSeveralRounds() bool {
 	p := e.st.Plan.ExecutedPlan()
+	if p.Routines.Any() {
+		return true
+	}
 	if _, locks, _ := p.OnlyAccess(); e.st.Tx.RepeatableRead() && (locks || writesRows(p)) { // it compares the rows with the snapshot
 		return true
 	}
@@ -218,29 +225,33 @@ func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 	st, p := e.st, e.st.Plan.ExecutedPlan()
 	always := st.Settings.Delegation == delegation.Always
 	if !e.x.mayDelegate(st.Settings, st.Tx) || st.Tx != nil && !st.Tx.OfClient() && !e.lendsOwnTxn || !canDelegate(st.Plan, st.Settings) ||
-		st.Tx == nil && e.situation.stale && !writesRows(p) || !always && !e.needsSeveralRounds() {
+		st.Tx == nil && st.Settings.MaxStaleness != 0 && !mayWrite(p) || !always && !e.needsSeveralRounds() {
 		return nil
 	}
-	if p.ReadsXmin && (writesRows(p) || e.readsOwnWrites()) { // the other node does not know the transaction's revision
+	routines := p.Routines.Any()
+	if routines && (!e.mayDelegateRoutines() || st.Tx != nil && st.Settings.Calls.Alone) {
 		return nil
 	}
-	partition, locality := e.writer.Scanner.SolePartition(ctx)
+	if p.ReadsXmin && (routines || writesRows(p) || e.readsOwnWrites()) { // the other node does not know the transaction's revision
+		return nil
+	}
+	partition, locality := e.expectedPartition(ctx)
 	if partition == 0 && always {
 		partition = st.Catalog().SlotPartition(0)
 	}
 	if partition == 0 {
 		return nil
 	}
-	locks := writesRows(p) || p.LocksRows || p.LockOf(p.Root.(*plan.Query).Stage) != nil
+	locks := mayWrite(p) || p.LocksRows || p.LockOf(p.Root.(*plan.Query).Stage) != nil
 	if locks && st.Tx.ReadOnly() {
 		return nil
 	}
 	// A query that needs only the transaction's writes can still read this node's replica.
-	overlays := !locks && !e.validatesReads() && e.readsOwnWrites()
+	overlays := !locks && !e.validatesReads() && (routines && st.Tx != nil || e.readsOwnWrites())
 	if ds := e.x.deps.Delegations; overlays && !always && st.Tx.Snapshot() == nil && ds.NodeFor(partition, false) == ds.Self() {
 		return nil
 	}
-	out := &outgoing{needsLeader: locks || overlays || e.validatesReads(), commits: st.Tx == nil && writesRows(p)}
+	out := &outgoing{needsLeader: locks || overlays || e.validatesReads(), commits: st.Tx == nil && mayWrite(p)}
 	out.prefersLeader = readsDividedTable(p)
 	out.Partition, out.Locality, out.Params = partition, cmp.Or(locality, st.Locality().ID()), st.Env.Params
 	out.Isolation, out.Sampled = uint8(st.Settings.Isolation), st.Stats.Recording() != nil
@@ -265,7 +276,7 @@ func (e *Execution) delegate(ctx context.Context) (done bool, err error) {
 	if out == nil {
 		return false, nil
 	}
-	if n, inserts := e.st.Plan.ExecutedPlan().Root.(*plan.Insert); inserts {
+	if n, inserts := e.st.Plan.ExecutedPlan().Root.(*plan.Insert); inserts && !e.st.Plan.Routines.Any() {
 		if ok, err := e.writer.DrawSerials(ctx, n, out.Partition); !ok {
 			return err != nil, err
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
+	"github.com/ssmr/ssmr/internal/resource/admission"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
 	"github.com/ssmr/ssmr/planner/execute/ddl"
 	"github.com/ssmr/ssmr/planner/execute/dml"
@@ -31,6 +32,8 @@ type Dependencies struct {
 	Schema    ddl.Schema
 	Mover     move.Mover
 	Sequences txn.Sequences
+	// BeginTentative returns the sequences for the routines of one delegated statement. It may be nil.
+	BeginTentative func() txn.TentativeSequences
 	// BeginCatalogTxn starts the catalog transaction that buffers a transaction's DDL. If it is nil, DDL is not
 	// allowed in transactions.
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) txn.CatalogTxn
@@ -69,6 +72,8 @@ type Dependencies struct {
 	Status status.Source
 	// Leader waits for the leader of a partition, and returns it. If it is nil, ssmr.leader returns NULL.
 	Leader func(context.Context, object.PartitionID) (object.NodeID, error)
+	// Admission queues new statements during overload. It may be nil.
+	Admission *admission.Gate
 	// Throttle tells backfills and index builds whether to pause.
 	Throttle *throttle.Throttle
 	// Clock provides the time for now() and for timeouts. If it is nil, the system clock is used.

@@ -125,7 +125,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		Parallelism: cfg.Parallelism, TransactionBytes: cfg.TransactionBytes,
 		ReferenceRows: cfg.ReferenceRows, ReferenceBytes: cfg.ReferenceBytes, SnapshotAge: cfg.SnapshotAge, RowLocks: cfg.RowLocks,
 	}, x.router, txn.Dependencies{
-		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences,
+		Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions, Sequences: deps.Sequences, BeginTentative: deps.BeginTentative,
 		BeginCatalogTxn: deps.BeginCatalogTxn, Await: deps.Await, ClaimTables: deps.ClaimTables, LockLease: deps.LockLease,
 		KeyChangeAge: deps.KeyChangeAge, Sampler: deps.Sampler, Trace: deps.Trace,
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Relocate: func(ids []object.ID) { x.moves.Relocate(ids) },
@@ -187,7 +187,7 @@ func (b *backgroundTasks) close() {
 func (x *Executor) Counters() []status.Counter {
 	own := []status.Counter{
 		{Name: "statistics_renewed", Value: x.statistics.Renewals()}, {Name: "direct_requests", Value: x.router.DirectRequests()},
-		{Name: "group_work_evictions", Value: x.groupWork.Evicted()},
+		{Name: "group_work_evictions", Value: x.groupWork.Evicted()}, {Name: "statements_queued", Value: x.deps.Admission.Queued()},
 	}
 	return slices.Concat(own, x.txns.Counters(), x.scans.Counters(), x.dml.Counters(), x.moves.Counters(), x.delegated.counters(), x.limiter.Counters())
 }

@@ -33,6 +33,8 @@ type Execution struct {
 	querySession uint32 // the result of locking.Manager.AwaitTables; 0 after unlockTables
 
 	incoming       *incoming // nil unless the statement belongs to a session of another node
+	caller         *incoming // nil unless a routine of such a statement runs this one
+	ranAlone       bool      // see RanAloneElsewhere
 	lendsOwnTxn    bool      // the statement may be delegated although it has begun its own transaction
 	failedRemotely bool      // the error comes from a delegate, which has completed it for the client
 }
@@ -57,11 +59,7 @@ func (x *Executor) Start(ctx context.Context, p *plan.Plan, params []datum.Datum
 		ctx = waits.CountRoundTrips(ctx, 0)
 	}
 	e.init(ctx, p, params, settings, tx)
-	e.st.BeginRecording()
-	if !settings.Cursor && !settings.HasRowLimit { // otherwise the client may act between two rows
-		settings.SequenceRun.Begin(e.st.Stats)
-	}
-	if err := e.start(ctx); err != nil {
+	if err := e.startInSession(ctx); err != nil {
 		if e.committed {
 			err = errAfterExplainedWrite(ctx, err)
 		}
@@ -84,6 +82,34 @@ func (e *Execution) init(ctx context.Context, p *plan.Plan, params []datum.Datum
 	e.st = e.writer.Statement
 	e.st.Env.Params = params
 	e.startMeter()
+}
+
+// startInSession takes the steps that precede start only once, and then calls it.
+func (e *Execution) startInSession(ctx context.Context) error {
+	st := e.st
+	if st.Settings.IsDelegated() {
+		if err := e.joinIncoming(ctx); err != nil {
+			return err
+		}
+	} else {
+		st.BeginRecording()
+	}
+	if !st.Settings.Cursor && !st.Settings.HasRowLimit { // otherwise the client may act between two rows
+		st.Settings.SequenceRun.Begin(st.Stats)
+	}
+	if err := e.awaitAdmission(ctx); err != nil {
+		return err
+	}
+	if err := e.redirectCaller(ctx); err != nil {
+		return err
+	}
+	if done, err := e.delegateAlone(ctx); done {
+		return err
+	}
+	if tx := st.Tx; st.Settings.Calls.MayRedirect && e.watchFirstAccess() {
+		defer func() { tx.FirstAccess = nil }()
+	}
+	return e.start(ctx)
 }
 
 // start enters the statement's transaction, if it has one, and executes or opens the statement.
@@ -334,6 +360,10 @@ func (e *Execution) Close() {
 	e.unlockTables()
 	e.st.Settings.SequenceRun.End()
 	e.st.Close()
+	if e.caller != nil {
+		e.caller.addWork(e.st.Stats)
+		e.caller = nil
+	}
 	e.st.Meter.Charge(e.x.groupWork, e.RowsRead())
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/traffic"
 	"github.com/ssmr/ssmr/planner/execute/txn"
-	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // GroupWork returns the cumulative work that this node has done for each placement group.
@@ -25,11 +24,8 @@ func (e *Execution) startMeter() {
 	anyTable := func(test func(*catalog.Table) bool) bool {
 		return slices.ContainsFunc(p.Tables, test) || slices.ContainsFunc(p.Watched, test) // rows are routed to the latter
 	}
-	switch p.Root.(type) {
-	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
-		if !st.Settings.Internal && !st.Settings.Untracked && anyTable((*catalog.Table).Grouped) {
-			st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
-		}
+	if isQueryOrDML(p) && !st.Settings.Internal && !st.Settings.Untracked && anyTable((*catalog.Table).Grouped) {
+		st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
 	}
 	if st.Meter != nil && anyTable(e.x.limiter.Limits) {
 		st.Meter.Enforce(e.x.limiter, limitSituation(st.Settings, st.Tx))

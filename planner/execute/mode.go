@@ -118,3 +118,12 @@ func writesReferenceTable(root plan.Root) bool {
 // mayReturnNewXmin reports whether a statement needs a transaction to choose the revision of its writes. A single command
 // would not do: the leader may evaluate it before it has a log index, and the commands of a log entry share a revision.
 func mayReturnNewXmin(p *plan.Plan) bool { return p.ReadsXmin && p.Columns != nil && writesRows(p) }
+
+// isQueryOrDML reports whether a statement, or the one that it explains, only reads and writes rows.
+func isQueryOrDML(p *plan.Plan) bool {
+	switch p.ExecutedPlan().Root.(type) {
+	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
+		return true
+	}
+	return false
+}

@@ -1,5 +1,5 @@
-// Package routines groups the packages that run user-defined functions, procedures and triggers. Routines run on the
-// client's node, never in a partition.
+// Package routines groups the packages that run user-defined functions, procedures and triggers. Routines run in a session,
+// never in a partition. That session may be a proxy on the node that leads their rows.
 //
 //	routine     the interfaces between the executor, the session and the languages
 //	calls       the session's stack of running functions, procedures, triggers and DO blocks

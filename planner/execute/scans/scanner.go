@@ -89,7 +89,7 @@ func (sc *Scanner) OpenSource(s plan.Stage) (operator.Rows, error) {
 	case *plan.LockRows:
 		return sc.openLockRows(s)
 	case *plan.VirtualScan:
-		if sc.Settings.IsDelegated() {
+		if sc.Settings.IsDelegated() && s.Table.Kind != plan.TransitionRelation {
 			return nil, delegation.ErrUnsuitable
 		}
 		if s.Table.Kind == plan.CatalogRelation {

@@ -13,7 +13,7 @@ func (st *Statement) BeginRecording() {
 	default:
 		return
 	}
-	if len(p.Tables) == 0 || st.Settings.Untracked {
+	if len(p.Tables) == 0 && st.Settings.Calls.Redirect == nil || st.Settings.Untracked { // a delegate reports the accesses of the routines
 		return
 	}
 	var record *recording.Transaction

@@ -133,6 +133,8 @@ type Settings struct {
 	// Describe completes the description of the starting statement, or of COMMIT if there is none. The caller sets Params.
 	// key is the same for statements with the same fingerprint. ok is false if another node could not plan the statement.
 	Describe func(*delegation.Statement) (key uint64, ok bool)
+	// Calls applies if the statement runs routines.
+	Calls delegation.Calls
 	// DelegatedCommit is set if the statement belongs to a session of another node. See txn.Options.
 	DelegatedCommit func(context.Context, *command.Transaction) error
 }

@@ -242,7 +242,7 @@ func (st *Statement) NextValues(ctx context.Context, sequence object.OID, n int)
 			return s.Values.Cut(int64(n)), nil
 		}
 	}
-	if st.Settings.IsDelegated() {
+	if st.Settings.IsDelegated() && !st.Tx.RunsDelegatedRoutines() {
 		return catalog.SequenceBlock{}, delegation.ErrUnsuitable
 	}
 	ordered := st.Settings.OrdersNextValues(st.Catalog().Definitions.Get(sequence))

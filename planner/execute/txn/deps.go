@@ -23,6 +23,7 @@ type Dependencies struct {
 	Directory       routing.Directory
 	Partitions      Partitions
 	Sequences       Sequences
+	BeginTentative  func() TentativeSequences
 	BeginCatalogTxn func(object.TransactionID, object.RoleID) CatalogTxn
 	Await           func(ctx context.Context, waiter object.TransactionID, holders []object.TransactionID) error
 	ClaimTables     func(context.Context, tablelocks.Claim) []object.TransactionID
@@ -159,4 +160,11 @@ type Sequences interface {
 	RestartSequence(ctx context.Context, sequence object.OID, to catalog.SequencePosition) error
 	// SequencePosition returns the position of a sequence. Values reserved by other nodes count as used.
 	SequencePosition(ctx context.Context, sequence object.OID) (catalog.SequencePosition, error)
+}
+
+// TentativeSequences remembers the values that it allocates.
+type TentativeSequences interface {
+	Sequences
+	// Return makes the values available again, unless later ones have been allocated. Nobody must have seen them.
+	Return(context.Context)
 }

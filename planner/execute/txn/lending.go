@@ -22,6 +22,9 @@ func (t *Transaction) CanDelegate() bool {
 	return t == nil || t.state.Err() == nil && !t.state.Ended && t.Schema.catalogTxn == nil && !t.Reads.suspended && !t.opts.Replay
 }
 
+// RunsDelegatedRoutines returns Options.DelegatedRoutines. t may be nil.
+func (t *Transaction) RunsDelegatedRoutines() bool { return t != nil && t.opts.DelegatedRoutines }
+
 // Isolation returns the isolation level.
 func (t *Transaction) Isolation() Isolation { return t.opts.Isolation }
 
@@ -36,7 +39,7 @@ func (t *Transaction) Lend() *delegation.TxnState {
 // LendForCommit is like Lend, and also returns the transaction's only partition. It returns nil unless deferred checks, and
 // nothing else, must precede the commit.
 func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID) {
-	if t.state.Set.Writes() == 0 || len(t.Events.Messages()) > 0 || t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true }) {
+	if t.state.Set.Writes() == 0 || len(t.Events.Messages()) > 0 || t.hasPendingTriggers() {
 		return nil, 0
 	}
 	if len(t.Changes.tracked) > 0 {
@@ -57,6 +60,10 @@ func (t *Transaction) LendForCommit() (*delegation.TxnState, object.PartitionID)
 		return nil, 0
 	}
 	return state, p
+}
+
+func (t *Transaction) hasPendingTriggers() bool {
+	return t.Triggers.Queue.Pending(func(*trigger.Event) bool { return true })
 }
 
 func (t *Transaction) export(since rwset.TransferMark) *delegation.TxnState {
@@ -170,7 +177,7 @@ func (mgr *Manager) Borrow(ctx context.Context, opts Options, state *delegation.
 func (t Borrowed) Results() *delegation.TxnState {
 	state := t.export(t.data)
 	changes, ok := t.Changes.export(context.Background()) // the list is in memory, and the statement has ended
-	if state == nil || !ok {
+	if state == nil || !ok || t.hasPendingTriggers() {
 		return nil
 	}
 	state.Related = t.tables.Related()

@@ -14,6 +14,7 @@ type routineState struct {
 	caller *sharedView
 	// inherits is true while a non-volatile routine of that statement runs.
 	inherits bool
+	running  bool // any routine is running
 }
 
 // sharedView holds the snapshot that a READ COMMITTED statement shares with its non-volatile routines.
@@ -26,10 +27,11 @@ type sharedView struct {
 func (rv *ReadView) EnterRoutine(volatile bool) (leave func()) {
 	routines := rv.routines
 	if !volatile {
+		rv.routines.running = true
 		rv.routines.inherits = routines.caller != nil
 		return func() { rv.routines = routines }
 	}
-	rv.routines = routineState{}
+	rv.routines = routineState{running: true}
 	rv.locks.KeepRetained() // the routine may come to rely on these locks, so the calling statement must not release them
 	resume := rv.state.Set.SuspendStatementSnapshot()
 	return func() {
@@ -38,10 +40,13 @@ func (rv *ReadView) EnterRoutine(volatile bool) (leave func()) {
 	}
 }
 
+// InRoutine reports whether a routine is running in the transaction.
+func (rv *ReadView) InRoutine() bool { return rv.routines.running }
+
 // ShareView makes the starting statement the one whose view non-volatile routines inherit, until end is called.
 func (rv *ReadView) ShareView() (end func()) {
 	outer, view := rv.routines, &sharedView{}
-	rv.routines = routineState{caller: view}
+	rv.routines = routineState{caller: view, running: outer.running}
 	return func() {
 		rv.routines = outer
 		if view.snapshot != nil {

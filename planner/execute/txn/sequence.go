@@ -32,7 +32,21 @@ func (mgr *Manager) sequences(tx *Transaction) Sequences {
 	if tx != nil && tx.Schema.catalogTxn != nil {
 		return tx.Schema.catalogTxn
 	}
+	if tx.RunsDelegatedRoutines() && mgr.deps.BeginTentative != nil {
+		if tx.drawn == nil {
+			tx.drawn = mgr.deps.BeginTentative()
+		}
+		return tx.drawn
+	}
 	return mgr.deps.Sequences
+}
+
+// ReturnSequenceValues is called if delegated routines run again on the session's node. They then usually get the same values. t may
+// be nil.
+func (t *Transaction) ReturnSequenceValues(ctx context.Context) {
+	if t != nil && t.drawn != nil {
+		t.drawn.Return(ctx)
+	}
 }
 
 // AllocateSequence allocates up to n consecutive values of a sequence. tx may be nil. If ordered is true, the values follow
@@ -40,6 +54,9 @@ func (mgr *Manager) sequences(tx *Transaction) Sequences {
 func (mgr *Manager) AllocateSequence(ctx context.Context, tx *Transaction, lockTimeout time.Duration, sequence object.OID, n int, ordered bool) (values catalog.SequenceBlock, err error) {
 	if err := mgr.Locks.UseSequence(ctx, tx.Tables(), lockTimeout, sequence); err != nil {
 		return values, err
+	}
+	if tx != nil {
+		tx.FirstAccess = nil // another attempt would skip these values
 	}
 	if ordered {
 		values, err = mgr.sequences(tx).AllocateOrdered(ctx, sequence, n)

@@ -78,6 +78,8 @@ type Options struct {
 	// DelegatedCommit is set if the transaction runs a statement of another node. It replaces Partitions.Transact, and returns
 	// nil if it has committed.
 	DelegatedCommit func(context.Context, *command.Transaction) error
+	// DelegatedRoutines means that this statement runs routines. They may draw sequence values, but never wait for a table.
+	DelegatedRoutines bool
 }
 
 // Transaction is a session's transaction. Call BeginStatement before each statement, and end it with Commit or Rollback.
@@ -112,7 +114,11 @@ type Transaction struct {
 	Schema      SchemaChanges
 	Separations Separations
 
-	observer  func(*plan.Plan) // see ObserveStatements
+	// FirstAccess is set until a routine of the client's statement uses a table or a sequence.
+	FirstAccess *delegation.FirstAccess
+
+	drawn     TentativeSequences // nil unless delegated routines have drawn sequence values
+	observer  func(*plan.Plan)   // see ObserveStatements
 	changed   changeCounts
 	messages  uint64          // see nextMessageKey
 	revision  object.Revision // see ChooseRevision
@@ -132,7 +138,7 @@ func (mgr *Manager) Begin(opts Options) *Transaction {
 	state, catalogs, memory, locks, tables := &t.state, &t.catalogs, &t.Memory, &t.Locks, &t.tables
 	t.state = txnstate.State{
 		Serializable: opts.Isolation == Serializable, Autocommit: opts.Autocommit, Delegated: opts.DelegatedCommit != nil,
-		Set: rwset.New(opts.MaxBytes),
+		DelegatedRoutines: opts.DelegatedRoutines, Set: rwset.New(opts.MaxBytes),
 	}
 	t.catalogs.Node = mgr.deps.Catalog
 	t.Events.Memory.Account = opts.Memory

@@ -9,6 +9,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/expr/sqlfn"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/routines/routine"
 	"github.com/ssmr/ssmr/planner/session/txnblock"
@@ -99,6 +100,10 @@ func (h *routineHost) Protect(ctx context.Context, body func() error) (caught *p
 	caught = pgerror.As(err)
 	if caught == nil || !started || h.fatal != nil || ctx.Err() != nil {
 		return nil, err
+	}
+	if h.stack.Settings.Derived.Execution.IsDelegated() && !delegation.IsFaithful(caught) {
+		h.fatal = delegation.ErrUnsuitable
+		return nil, h.fatal
 	}
 	return caught, nil
 }

@@ -73,6 +73,9 @@ func NewStack(deps Dependencies) Stack {
 // ClearCache discards the cached bodies and plans, and releases their memory.
 func (cs *Stack) ClearCache() { cs.cache.clear() }
 
+// CachedBytes returns the memory that ClearCache would release.
+func (cs *Stack) CachedBytes() int64 { return cs.cache.held.Bytes() }
+
 // program is the parsed body of a routine, in any language.
 type program interface {
 	Call(ctx context.Context, host routine.Host, c *routine.Call) (datum.Datum, error)

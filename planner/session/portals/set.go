@@ -41,6 +41,16 @@ func (set *Set) Get(name string) *Portal { return set.byName[name] }
 // isRunning reports whether the current statement belongs to the portal, or to one of its routines.
 func (set *Set) isRunning(p *Portal) bool { return p == set.Active || p.Running }
 
+// HasOthers reports whether a portal is open that the current statement does not belong to.
+func (set *Set) HasOthers() bool {
+	for _, p := range set.byName {
+		if !set.isRunning(p) && (p.Name != "" || !p.Done) {
+			return true
+		}
+	}
+	return false
+}
+
 // Create creates and registers an empty portal. It fails if the session has too many portals.
 func (set *Set) Create(name string) (*Portal, error) {
 	if len(set.byName) >= set.Limit {

@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/internal/sql/privilege"
 	"github.com/ssmr/ssmr/planner/execute"
+	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/execute/txn"
 	"github.com/ssmr/ssmr/planner/semantics/resolve"
@@ -37,6 +38,17 @@ type Sequences struct {
 
 // Restore replaces the remembered values. The zero value discards them.
 func (sq *Sequences) Restore(v sessionenv.SequenceValues) { sq.values = v }
+
+// Generated lists the remembered values, and ends with that of lastval.
+func (sq *Sequences) Generated() (list []delegation.Generated) {
+	for sequence, value := range sq.values.Current {
+		list = append(list, delegation.Generated{Sequence: sequence, Value: value})
+		if last := len(list) - 1; last > 0 && list[last-1].Sequence == sq.values.Last {
+			list[last-1], list[last] = list[last], list[last-1]
+		}
+	}
+	return list
+}
 
 // Note remembers a value that a sequence has generated, for currval and lastval.
 func (sq *Sequences) Note(seq object.OID, value int64) {

@@ -146,9 +146,10 @@ func activity(s *sqlSession) (response, error) {
 			FROM (SELECT * FROM ssmr.locks WHERE NOT granted AND key IS NOT NULL LIMIT 200) w
 			LEFT JOIN ssmr.locks h ON h.granted AND h.schema = w.schema AND h.table_name = w.table_name AND h.key = w.key
 			LEFT JOIN pg_locks p ON p.virtualtransaction = h.transaction`),
-		"short_queries": s.query(`SELECT name, value FROM ssmr.counters WHERE name IN ('direct_requests', 'programs_run', 'programs_declined')`),
-		"jobs":          s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
-		"archive":       s.query(`SELECT node, restorable_from, restorable_until, (extract(epoch FROM lag) * 1000)::float8 AS lag, failures, error FROM ssmr.archive`),
+		"short_queries": s.query(`SELECT name, value FROM ssmr.counters
+			WHERE name IN ('direct_requests', 'programs_run', 'programs_declined', 'statements_delegated', 'statements_queued')`),
+		"jobs":    s.query(`SELECT * FROM ssmr.jobs LIMIT 100`),
+		"archive": s.query(`SELECT node, restorable_from, restorable_until, (extract(epoch FROM lag) * 1000)::float8 AS lag, failures, error FROM ssmr.archive`),
 	}, nil
 }
 

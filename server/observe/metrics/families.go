@@ -106,6 +106,7 @@ var sections = []struct {
 		{"ssmr_change_list_bytes_total", counter, "", "Bytes that the commits of this node have added to their rows, to list each change of a published table for streams.", fromCounter("change_list_bytes")},
 		{"ssmr_lock_escalations_total", counter, "", "Times that a transaction of this node had too many row locks, and replaced them by range locks.", fromCounter("lock_escalations")},
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
+		{"ssmr_statements_queued_total", counter, "", "Statements that waited for admission, because this node's processors were overloaded.", fromCounter("statements_queued")},
 		{"ssmr_direct_requests_total", counter, "", "Reads and writes of one row that ran directly, because this node leads the row's partition.", fromCounter("direct_requests")},
 		{"ssmr_programs_total", counter, "", "Queries that ran as a program on one of this node's replicas.", fromCounter("programs_run")},
 		{"ssmr_programs_declined_total", counter, "", "Queries that began as a program, and ran again on the general path.", fromCounter("programs_declined")},

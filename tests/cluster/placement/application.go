@@ -95,14 +95,7 @@ func Run(ctx context.Context, conn *pgx.Conn, statements []string) error {
 
 // RunPrepared executes a script for a random project. It uses prepared statements, with the variables as parameters.
 func RunPrepared(ctx context.Context, conn *pgx.Conn, script string) error {
-	return RunPreparedFor(ctx, conn, script, RandomProject())
-}
-
-// RandomProject returns the id of a project of Schema.
-func RandomProject() int { return 1 + testrand.Shared().IntN(Tenants*ProjectsPerTenant) }
-
-// RunPreparedFor is like RunPrepared, for the given project.
-func RunPreparedFor(ctx context.Context, conn *pgx.Conn, script string, project int) error {
+	project := 1 + testrand.Shared().IntN(Tenants*ProjectsPerTenant)
 	args := pgx.NamedArgs{"p": project, "t": randomTask(project), "s": 1 + testrand.Shared().IntN(3)}
 	for _, sql := range statementsOf(strings.ReplaceAll(script, ":", "@")) {
 		if _, err := conn.Exec(ctx, sql, args); err != nil {

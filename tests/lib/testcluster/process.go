@@ -140,7 +140,7 @@ func (p *process) Write(text []byte) (int, error) {
 func (p *process) serve(ctx context.Context) int {
 	cfg := server.Config{Config: *p.cfg, Logger: server.NewLogger(p, p.cfg.Log), Env: server.Environment{
 		Listen: p.host.Listen, Dial: p.host.Dial, FS: disk{p.files, p}, ClockSkew: p.m.clockSkew, CrashPoints: p.pass,
-		CPULoad: func() float64 { return 0 }, SharedHeap: true, DiskSpace: p.m.diskSpace,
+		CPULoad: func() float64 { return 0 }, Overloaded: func() bool { return false }, SharedHeap: true, DiskSpace: p.m.diskSpace,
 	}}
 	if p.m.cluster.Schedule != nil {
 		cfg.Env.Pause = p.followSchedule

@@ -67,11 +67,29 @@ func (l *Rows) Adopt(state *delegation.TxnState) {
 // noteRelatedTable is UseRelatedTable for a borrowed transaction. This node cannot tell whether the transaction already has
 // the lock, so it must not wait for it.
 func (tl *Tables) noteRelatedTable(ctx context.Context, table *catalog.Table, mode lockmode.Mode) error {
-	r := tablelocks.Request{Waiter: tl, NoWait: true, Locks: []tablelocks.Lock{{Table: table.ID, Mode: mode}}}
-	if table.Blocks(plan.AccessOf(mode)) || tl.mgr.tableLocks.HasClaims() && tl.mgr.tableLocks.Use(ctx, r) != nil {
+	if table.Blocks(plan.AccessOf(mode)) {
 		return routing.ErrReplan
 	}
-	if l := (delegation.TableLock{Table: table.ID, Mode: mode}); !slices.Contains(tl.related, l) {
+	return tl.noteRelated(ctx, tablelocks.Lock{Table: table.ID, Mode: mode})
+}
+
+// NoteTablesOfRoutine is called for each statement of a routine. If the transaction is borrowed, it leaves the statement's table locks
+// to the session's node.
+func (tl *Tables) NoteTablesOfRoutine(ctx context.Context, p *plan.Plan) error {
+	for i := 0; i < len(p.Tables) && tl.state.Borrowed; i++ {
+		if err := tl.noteRelatedTable(ctx, p.Tables[i], p.LockModes[p.Tables[i].ID]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (tl *Tables) noteRelated(ctx context.Context, lock tablelocks.Lock) error {
+	r := tablelocks.Request{Waiter: tl, NoWait: true, Locks: []tablelocks.Lock{lock}}
+	if tl.mgr.tableLocks.HasClaims() && tl.mgr.tableLocks.Use(ctx, r) != nil {
+		return routing.ErrReplan
+	}
+	if l := (delegation.TableLock{Table: lock.Table, Mode: lock.Mode}); !slices.Contains(tl.related, l) {
 		tl.related = append(tl.related, l)
 	}
 	return nil
@@ -86,7 +104,9 @@ func (tl *Tables) Adopt(ctx context.Context, snap *catalog.Snapshot, related []d
 		table := snap.Tables.Get(l.Table)
 		r := tl.lockRequest(tablelocks.Lock{Table: l.Table, Mode: l.Mode})
 		r.NoWait = true // a table must not be awaited while its rows are locked
-		if table == nil || tl.mgr.tableLocks.Use(ctx, r) != nil || tl.checkDescriptor(table, plan.AccessOf(l.Mode)) != nil {
+		d := snap.Definitions.Get(object.OID(l.Table))
+		exists := table != nil || d != nil && d.Sequence != nil
+		if !exists || tl.mgr.tableLocks.Use(ctx, r) != nil || table != nil && tl.checkDescriptor(table, plan.AccessOf(l.Mode)) != nil {
 			return cmp.Or[error](tl.state.Err(), delegation.ErrUnsuitable)
 		}
 	}

@@ -16,6 +16,9 @@ import (
 
 // UseSequence waits while another transaction is changing a sequence. If tl is not nil, later changes wait for it.
 func (mgr *Manager) UseSequence(ctx context.Context, tl *Tables, timeout time.Duration, sequence object.OID) error {
+	if tl != nil && tl.state.Borrowed {
+		return tl.noteRelated(ctx, tablelocks.OnObject(sequence, lockmode.RowExclusive))
+	}
 	if !mgr.tableLocks.HasClaims() && (tl == nil || tl.state.SingleStatement() || tl.lastSequence == sequence) {
 		return nil
 	}

@@ -68,6 +68,8 @@ func (tl *Tables) lockRequest(locks ...tablelocks.Lock) tablelocks.Request {
 	r := tablelocks.Request{Waiter: tl, Locks: locks}
 	if tl != nil && !tl.state.Ended {
 		r.By, r.Epoch = tl.rows.Owner(), tl.epoch
+		// The session's node may hold a lock for the same statement. A wait behind a schema change would then be an unseen deadlock.
+		r.NoWait = tl.state.DelegatedRoutines
 		tl.rows.noteTableLock()
 	}
 	return r
@@ -220,6 +222,9 @@ func (tl *Tables) UseRelatedTable(ctx context.Context, table *catalog.Table, mod
 	}
 	if access := plan.AccessOf(mode); !table.Blocks(access) {
 		return tl.checkDescriptor(table, access)
+	}
+	if tl.state.DelegatedRoutines {
+		return routing.ErrReplan
 	}
 	return cmp.Or(tl.AwaitNextDescriptor(ctx, table), routing.ErrReplan)
 }

@@ -20,11 +20,12 @@ import (
 
 // State holds the kind of a transaction, its read/write set and its first failure.
 type State struct {
-	Serializable bool // the transaction validates its reads, instead of relying on its locks
-	Autocommit   bool // a statement has started the transaction for itself
-	Delegated    bool // the transaction runs a statement of another node
-	Borrowed     bool // it also continues a transaction of that node, which keeps the locks
-	Ended        bool // the transaction has committed or rolled back
+	Serializable      bool // the transaction validates its reads, instead of relying on its locks
+	Autocommit        bool // a statement has started the transaction for itself
+	Delegated         bool // the transaction runs a statement of another node
+	DelegatedRoutines bool // that statement runs routines
+	Borrowed          bool // it also continues a transaction of that node, which keeps the locks
+	Ended             bool // the transaction has committed or rolled back
 	// Set is replaced when the transaction ends, so a part must not keep it.
 	Set *rwset.ReadWriteSet
 	// InChangeList has the tables whose writes are in the transaction's change list. It is nil until the commit.

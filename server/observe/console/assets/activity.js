@@ -71,6 +71,8 @@ const shortQueryPaths = {
   direct_requests: 'Read or wrote one row directly',
   programs_run: 'Ran as a program in a replica',
   programs_declined: 'Began as a program, and ran again on the general path',
+  statements_delegated: 'Ran on the node with its rows',
+  statements_queued: 'Waited for admission, because this node was overloaded',
 };
 
 const shortQueryColumns = [
@@ -83,7 +85,7 @@ export function activityView() {
   const waits = new Panel('waits', 'Lock waits', 'Statements that are blocked right now');
   const jobs = new Panel('jobs', 'Jobs', 'Backups, restores, changes of placement, moves of databases, and builds of indexes and constraints');
   const archive = new Panel('archive', 'Archive', 'The times that a point-in-time restore can reach');
-  const shortQueries = new Panel('short-queries', 'Short queries', 'The cheapest paths on this node, since it started');
+  const shortQueries = new Panel('short-queries', 'Paths of statements', 'On this node, since it started');
   const sessions = new Panel('sessions', 'Sessions', 'Up to 100 clients of all nodes, busy ones first');
 
   // The value of an option names a section of the response.
