@@ -277,8 +277,9 @@ func (s *interleaving) checkDiscard() {
 	for _, m := range s.process(id).machines() {
 		applied := m.AppliedIndex()
 		err := m.DiscardLog(s.t.Context(), applied)
-		if first := m.Status().FirstIndex; err == nil && first != 0 && first < applied {
-			s.t.Errorf("node %s has discarded its log through %d, but still has entry %d", id, applied, first)
+		if now := m.Status(); err == nil && now.FirstIndex != 0 && now.FirstIndex < applied {
+			s.t.Errorf("node %s has discarded its log through %d, but still has entries %d to %d, and a snapshot at %d",
+				id, applied, now.FirstIndex, now.LastIndex, now.SnapshotIndex)
 		}
 	}
 }

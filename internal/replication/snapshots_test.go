@@ -73,7 +73,13 @@ func testCrashAfterStateTransferDiscardsUncommittedEntries(t *testing.T) {
 	poll.Until(t, "the state transfer", func() bool { return len(crashed) > 0 })
 	c.stop(deposed.id)
 	deposed.disk = <-crashed
-	c.start(deposed.id)
+	c.net.split(deposed.id, true)
+	restarted := c.start(deposed.id).group
+	if err := restarted.DiscardLog(t.Context(), restarted.AppliedIndex()); err == nil {
+		s := restarted.Status()
+		t.Errorf("the log was reported as discarded through %d, but has entries %d to %d", s.AppliedIndex, s.FirstIndex, s.LastIndex)
+	}
+	c.net.split(deposed.id, false)
 	c.add("x 1")
 	c.awaitApplied()
 

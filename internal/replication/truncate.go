@@ -2,18 +2,30 @@ package replication
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
+// ErrLogBehindState means that a crash has interrupted a state transfer, so that the replica still has its earlier log. The leader
+// will replace that log.
+var ErrLogBehindState = errors.New("the replica's log has not caught up with its state")
+
 // DiscardLog is like Compact, but keeps no trailing entry up to the given index, which must be applied. It still keeps
 // the log's last entry and the entries that a state transfer needs. A follower that lacks a discarded entry gets a state
-// transfer.
+// transfer. The error may be ErrLogBehindState.
 func (g *RaftGroup) DiscardLog(ctx context.Context, through uint64) error {
 	g.logs.mu.Lock()
 	g.logs.discardThrough = max(g.logs.discardThrough, through)
 	g.logs.mu.Unlock()
-	return g.Compact(ctx)
+	if err := g.Compact(ctx); err != nil {
+		return err
+	}
+	_, covered := g.snapshots.indexes()
+	if first, _, _ := g.logs.extent(); covered < through && first != 0 && first <= through {
+		return ErrLogBehindState
+	}
+	return nil
 }
 
 // DeleteRange removes a prefix that the snapshot covers, or a suffix that conflicts with the leader's log. When it removes a

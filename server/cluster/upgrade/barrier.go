@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/lib/backoff"
 	"github.com/ssmr/ssmr/internal/object"
+	"github.com/ssmr/ssmr/internal/replication"
 )
 
 // barrierInterval is the pause between two rounds of the barrier.
@@ -117,7 +119,9 @@ func (s *Service) handleBarrier(ctx context.Context, req *barrierRequest) (r bar
 	}
 	// Without the old entries, a replica that is added later gets a state transfer instead of replaying them.
 	for _, g := range replicas {
-		if err := g.DiscardLog(ctx, req.Through[g.ID()]); err != nil {
+		if err := g.DiscardLog(ctx, req.Through[g.ID()]); errors.Is(err, replication.ErrLogBehindState) {
+			r.Waiting = fmt.Sprintf("is receiving the state of Raft group %d", g.ID())
+		} else if err != nil {
 			return r, err
 		}
 	}
