@@ -7,13 +7,14 @@ import (
 	"runtime/debug"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/resource/machine"
 	"github.com/ssmr/ssmr/internal/resource/memory"
 	"github.com/ssmr/ssmr/internal/storage"
 )
 
 // Memory returns the memory limit of the process (limits.memory) in bytes.
 func Memory(cfg *configs.Config) int64 {
-	return cfg.Limits.Memory.Resolve(memory.SystemLimit(os.DirFS("/")))
+	return cfg.Limits.Memory.Resolve(machine.Memory(os.DirFS("/")))
 }
 
 // CatalogBytes returns the memory budget of the catalog (limits.catalog).

@@ -1,4 +1,4 @@
-package memory
+package machine
 
 import (
 	"testing"
@@ -42,7 +42,7 @@ func TestMachineMemory(t *testing.T) {
 		for name, text := range c.files {
 			root[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := SystemLimit(root); got != c.want {
+		if got := Memory(root); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
 		}
 	}
