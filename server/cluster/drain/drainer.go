@@ -57,6 +57,7 @@ type AdvisoryLocks interface {
 // Catalog is the node's view of the oracle. See oracle.Cache.
 type Catalog interface {
 	Catalog() *catalog.Snapshot
+	Changed() <-chan struct{}
 	UpdateCluster(context.Context, func(*catalog.Snapshot, *catalog.Cluster) error) error
 }
 
@@ -137,9 +138,15 @@ func (d *Drainer) reportNoLocks(ctx context.Context) {
 
 // WatchDecommission completes the decommission of this node when its last replica has moved away, until ctx ends.
 func (d *Drainer) WatchDecommission(ctx context.Context) {
-	for backoff.Sleep(ctx, decommissionPollInterval) {
+	for ctx.Err() == nil {
+		changed := d.Catalog.Changed()
 		if allocator.Removable(&d.Catalog.Catalog().Cluster, d.Node) {
 			d.leaveCluster(ctx)
+			continue
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
 		}
 	}
 }

@@ -98,7 +98,7 @@ type Checker struct {
 	neighbors map[object.NodeID]bool     // the nodes that share a Raft group with this one
 	changes   int                        // of peers' positions in this exchangeInterval
 	unsynced  bool                       // positions is newer than PositionsRecord
-	advanced  broadcast.Signal           // woken once per exchangeInterval
+	advanced  broadcast.Signal           // woken once per exchangeInterval, unless all peers have this node's position
 }
 
 // New records this start, and checks the data directory against all peers that can be reached.
@@ -126,7 +126,9 @@ func (c *Checker) Run(ctx context.Context) {
 	exchanges.Go(func() { c.cfg.Peers.Members.ForEachPeer(ctx, c.exchangeLoop) })
 	for backoff.Sleep(ctx, exchangeInterval) {
 		_ = c.advance() // a failed store stops the node
-		c.advanced.Wake()
+		if !c.peersAreUpToDate() {
+			c.advanced.Wake()
+		}
 	}
 }
 
@@ -278,6 +280,13 @@ func (c *Checker) message(peer object.NodeID) (m Message, upToDate bool) {
 		m.Own = &own
 	}
 	return m, seen == own
+}
+
+func (c *Checker) peersAreUpToDate() bool {
+	return !slices.ContainsFunc(c.cfg.Peers.Members.Peers(), func(peer object.NodeID) bool {
+		_, upToDate := c.message(peer)
+		return !upToDate
+	})
 }
 
 // receive checks this node's history against a peer's message, and stores the peer's position.
