@@ -313,6 +313,10 @@ func testCrossings(t *testing.T) {
 	expect(d.client, locality, "2 | 0.5 | 2\n")
 	d.run("SELECT pg_stat_statements_reset()")
 	expect(d.client, locality, "0 | NULL | 0\n")
+
+	d.run("SET application_name = " + workload.MigrationApplication)
+	d.run("UPDATE task SET status = 1 WHERE id = 1")
+	expect(d.client, locality, "0 | NULL | 0\n")
 }
 
 func TestAdviceFailsRatherThanMisleads(t *testing.T) {

@@ -105,3 +105,7 @@ type Query struct {
 	// Reserve is called with the estimated memory of the result, before any sample is transferred. It may be nil.
 	Reserve func(bytes int64) error
 }
+
+// MigrationApplication is the application_name of "ssmr-server migrate". Its statements are not sampled, because they say nothing
+// about the workload that will follow.
+const MigrationApplication = "ssmr_migration"

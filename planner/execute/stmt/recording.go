@@ -13,7 +13,8 @@ func (st *Statement) BeginRecording() {
 	default:
 		return
 	}
-	if len(p.Tables) == 0 && st.Settings.Calls.Redirect == nil || st.Settings.Untracked { // a delegate reports the accesses of the routines
+	usesRows := len(p.Tables) > 0 || st.Settings.Calls.Redirect != nil // a delegate reports the accesses of the routines
+	if !usesRows || st.Settings.Untracked || st.Settings.Unsampled {
 		return
 	}
 	var record *recording.Transaction

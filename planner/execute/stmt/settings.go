@@ -94,6 +94,8 @@ type Settings struct {
 	Statement func() workload.Statement
 	// Untracked excludes the statement from the samples, the trace and the work of placement groups.
 	Untracked bool
+	// Unsampled excludes the statement only from the samples and the trace, because it is not part of the application.
+	Unsampled bool
 	// Counters holds the cumulative statistics of the session's database. If it is nil, nothing is counted.
 	Counters *counters.Set
 	// Metered holds the time that the session has charged to placement groups. It may be nil if no statement runs routines.

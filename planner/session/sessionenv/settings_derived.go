@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/format"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -97,6 +98,7 @@ func (ss *Settings) Derive(names datum.CatalogNames, x *stmt.Settings) {
 	x.LockTimeout = milliseconds("lock_timeout")
 	x.MoveRate = number("ssmr.move_rate")
 	x.Hint = get("ssmr.hint")
+	x.Unsampled = get("application_name") == workload.MigrationApplication
 	// session_replication_role = replica takes effect only for a superuser. That is checked here, because a value
 	// from the startup packet or from ALTER ROLE may not have passed a privilege check.
 	x.NoTriggers = get(settings.ReplicationRole) == "replica" && ss.Identity.LoginIsSuperuser()

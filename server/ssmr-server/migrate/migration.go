@@ -14,11 +14,12 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/ssmr/ssmr/internal/lib/backoff"
+	"github.com/ssmr/ssmr/internal/observe/workload"
 )
 
 // ownName names the state's schema, the publications and the subscription. It is also the application_name of the
 // sessions, which lets them survive when a database is closed.
-const ownName = "ssmr_migration"
+const ownName = workload.MigrationApplication
 
 // pollInterval is the pause between the queries of a wait. It is short, because the writers may be stopped during the wait.
 const pollInterval = 25 * time.Millisecond
