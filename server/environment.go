@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/replication"
 	"github.com/ssmr/ssmr/internal/storage"
@@ -29,6 +30,8 @@ type Environment struct {
 	Pause replication.PauseHook
 	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). The default measures it.
 	CPULoad func() float64
+	// CPU returns the CPU time that the node has used so far, and the cores that it may use. By default, both are unknown.
+	CPU func() (used time.Duration, cores float64)
 	// Overloaded reports whether new statements should wait for admission. The default is admission.Overloaded.
 	Overloaded func() bool
 	// SharedHeap is true if other nodes run in the same process. The size of the heap then does not limit statements.

@@ -211,7 +211,7 @@ func (n *Node) startExecutor(context.Context) error {
 		Active: func() bool { return n.view.LeadsOracle() && !n.stores.allDisks.AnyFull() },
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
-	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().GroupTraffic)
+	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().Traffic().Groups)
 	rpc.Provide(n.peers, rpc.MethodGroupWork, executor.GroupWork)
 	rpc.Serve(n.peers, rpc.MethodKeyChangeAge, func(_ context.Context, table object.OID) ([]time.Duration, error) {
 		return []time.Duration{executor.Transactions().KeyChanges.Age(table)}, nil
@@ -296,7 +296,7 @@ func (n *Node) ping(ctx context.Context, node object.NodeID) error {
 func (n *Node) startAllocator(context.Context) error {
 	runner := allocator.NewRunner(allocator.Config{
 		Catalog: n.view.Cache, Logger: n.log.With("part", "allocator"),
-		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle, Usage: n.monitor.Usage,
+		DepartureTimeout: n.cfg.Timing.Drain + drain.RemovalTimeout, FollowsOracle: n.view.FollowsOracle, Usage: n.monitor.SampleWeights,
 		PinnedGroup: n.view.Oracle.PinnedGroup,
 		DiskFull:    func(node object.NodeID) bool { return n.stores.allDisks.Of(node).LacksSpace() },
 		Probe: func(ctx context.Context, node object.NodeID) (allocator.Report, error) {
@@ -314,6 +314,10 @@ func (n *Node) startAllocator(context.Context) error {
 	rpc.Provide(n.peers, rpc.MethodUsage, func() []monitor.ReplicaUsage {
 		return monitor.LocalUsage(n.view.Cache.Catalog(), n.replicas.service.TableUsage())
 	})
+	if n.cfg.Env.CPU != nil {
+		meter := &monitor.CPUMeter{Read: n.cfg.Env.CPU}
+		rpc.Provide(n.peers, rpc.MethodCPUUse, func() []monitor.CPUUse { return meter.Use(n.replicas.service.TableUsage()) })
+	}
 	n.peers.Transport.Handle(rpc.MethodAllocatorSteps, func(context.Context, object.NodeID, []byte) ([]byte, error) {
 		if steps, ok := runner.Steps(); ok {
 			return json.Marshal(steps)

@@ -10,27 +10,30 @@ import (
 // Usage is the size and the load of some rows.
 type Usage struct {
 	Bytes int64 `json:"bytes,omitempty"`
-	// Load is the number of commands and reads per second.
+	// Load is the number of commands and reads per second. Those with many rows count several times; see RowLoad.
 	Load int64 `json:"load,omitempty"`
 }
 
 // Plus returns the sum of two usages.
 func (u Usage) Plus(v Usage) Usage { return Usage{u.Bytes + v.Bytes, u.Load + v.Load} }
 
-// The values of ClusterSettings.SplitSize and SplitLoad if they are zero.
+// RowLoad returns the CPU time of examining and writing some rows, as a number of short commands.
+func RowLoad(examined, written int64) int64 { return examined/32 + written/2 }
+
+// The split threshold if it is neither set nor measured.
 const (
 	defaultSplitSize = 16 << 30
 	defaultSplitLoad = 1000
 )
 
 // SplitThreshold returns the size and the load above which a Raft group is worth splitting.
-func (s *ClusterSettings) SplitThreshold() Usage {
-	return Usage{cmp.Or(s.SplitSize, defaultSplitSize), cmp.Or(s.SplitLoad, defaultSplitLoad)}
+func (c *Cluster) SplitThreshold() Usage {
+	return Usage{cmp.Or(c.Settings.SplitSize, defaultSplitSize), cmp.Or(c.Settings.SplitLoad, c.Weights.NodeCapacity/2, defaultSplitLoad)}
 }
 
 // Pressure returns u as a multiple of SplitThreshold, by size or by load, whichever is more.
-func (s *ClusterSettings) Pressure(u Usage) float64 {
-	limit := s.SplitThreshold()
+func (c *Cluster) Pressure(u Usage) float64 {
+	limit := c.SplitThreshold()
 	return max(float64(u.Bytes)/float64(limit.Bytes), float64(u.Load)/float64(limit.Load))
 }
 
@@ -43,6 +46,8 @@ type Weights struct {
 	// Partitions covers the spread tables in single partitions. The recorded weights omit a partition whose usage is about
 	// its share of Spread by hash slots.
 	Partitions map[object.PartitionID]Usage `json:"partitions,omitempty"`
+	// NodeCapacity is the load that takes all the CPU time of an average node, or 0 if it is unknown.
+	NodeCapacity int64 `json:"node_capacity,omitempty"`
 }
 
 // SlotRequest chooses the hash slots of the partition that is added next. They all belong to one partition.
@@ -83,7 +88,7 @@ func (s *Snapshot) expectedPressures(taken []object.HashSlot) map[object.HashSlo
 		pressures[slot] += expectedPressure
 	}
 	for slot := range pressures {
-		pressures[slot] += s.Cluster.Settings.Pressure(s.Cluster.Weights.Databases[slot])
+		pressures[slot] += s.Cluster.Pressure(s.Cluster.Weights.Databases[slot])
 	}
 	return pressures
 }

@@ -91,6 +91,9 @@ var NodeWaits = Feature{14}
 // DelegatedRoutines lets a delegated statement run functions and triggers.
 var DelegatedRoutines = Feature{14}
 
+// NodeCapacity records the load that a node can carry; see catalog.Weights.
+var NodeCapacity = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

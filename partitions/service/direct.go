@@ -29,7 +29,7 @@ func (s *Service) ReadDirect(ctx context.Context, from object.NodeID, p object.P
 	}
 	r.origins.Record(from)
 	r.answered.Add(1)
-	r.tableLoad.record(d.Table, false)
+	r.tableLoad.record(d.Table, false, 0)
 	return true
 }
 

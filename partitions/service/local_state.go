@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/partitions/state/reads"
@@ -36,7 +37,8 @@ type localState struct {
 // Scan implements command.LocalState.
 func (l *localState) Scan(s *command.LocalScan) error {
 	l.r.answered.Add(1)
-	l.r.tableLoad.record(s.Table, len(s.IDs) == 0 && !s.Home)
+	table, isScan := s.Table, len(s.IDs) == 0 && !s.Home
 	err := l.LocalState.Scan(s)
+	l.r.tableLoad.record(table, isScan, catalog.RowLoad(s.Scanned, 0))
 	return cmp.Or(l.r.checkOpen(), err)
 }

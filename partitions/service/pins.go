@@ -146,14 +146,14 @@ func (s *Service) readPinned(ctx context.Context, p object.PartitionID, q *comma
 // ReadState starts a read of a pinned state. The state's owner may close it concurrently.
 func (s *Service) ReadState(ctx context.Context, p object.PartitionID, pinned *reads.PinnedState, q *command.Read) (*command.ReadChunk, error) {
 	fanout.From(ctx).Leave()
-	if r, err := s.replica(p); err == nil {
-		r.countRead(q)
-	}
 	query, err := pinned.Begin(q)
 	if err != nil {
 		return nil, s.wrapStorageError(ctx, p, translateUnpinned(err), rpc.PinLostError)
 	}
 	chunk, err := query.Next(ctx)
+	if r, missing := s.replica(p); missing == nil && err == nil {
+		r.countRead(q, chunk)
+	}
 	if err != nil || query.Done() {
 		query.Free()
 		return chunk, s.wrapStorageError(ctx, p, err, rpc.PinLostError)

@@ -131,17 +131,17 @@ func (r *replica) read(ctx context.Context, q *command.Read, following bool) (*c
 		}
 		return nil, nil, err
 	}
-	r.countRead(q)
+	r.countRead(q, chunk)
 	if chunk.Rejection != nil {
 		r.rejected.Add(1)
 	}
 	return chunk, query, nil
 }
 
-// countRead adds a read to the load of the replica and of its table.
-func (r *replica) countRead(q *command.Read) {
+// countRead adds a read to the load of the replica and of its table. Later chunks do not count, so that a dump causes no split.
+func (r *replica) countRead(q *command.Read, first *command.ReadChunk) {
 	r.answered.Add(1)
-	r.tableLoad.recordRead(q)
+	r.tableLoad.recordRead(q, first)
 }
 
 // begin pins a state and computes the first chunk. The state is the latest one unless q allows stale reads.

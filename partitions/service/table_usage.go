@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 )
@@ -21,7 +22,7 @@ const (
 // TableUsage is the size and the recent load of a table in one replica.
 type TableUsage struct {
 	Bytes int64
-	// Load estimates the commands and reads per second. ScanLoad is the part that was sent to every partition of the table.
+	// Load estimates catalog.Usage.Load. ScanLoad is the part that was sent to every partition of the table.
 	Load, ScanLoad float64
 }
 
@@ -53,11 +54,16 @@ type tableLoadMeter struct {
 	took              time.Duration // the previous window
 }
 
-type requestCounts struct{ all, scans int }
+type requestCounts struct{ all, scans int64 }
 
-func (m *tableLoadMeter) record(table object.TableID, scan bool) {
+// record counts a request. rowLoad is the result of catalog.RowLoad for its rows.
+func (m *tableLoadMeter) record(table object.TableID, scan bool, rowLoad int64) {
 	const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing keeps a periodic workload from hiding a table
-	if m.requests.Add(1)*goldenRatio>>(64-tableLoadSampleBits) != 0 {
+	load := rowLoad                        // large requests are too rare to be sampled
+	if m.requests.Add(1)*goldenRatio>>(64-tableLoadSampleBits) == 0 {
+		load += 1 << tableLoadSampleBits
+	}
+	if load == 0 {
 		return
 	}
 	m.mu.Lock()
@@ -66,19 +72,19 @@ func (m *tableLoadMeter) record(table object.TableID, scan bool) {
 		m.current = make(map[object.TableID]requestCounts)
 	}
 	c := m.current[table]
-	c.all++
+	c.all += load
 	if scan {
-		c.scans++
+		c.scans += load
 	}
 	m.current[table] = c
 }
 
-func (m *tableLoadMeter) recordRead(q *command.Read) {
-	m.record(q.Table, len(q.Targets) == 0 && !q.Home)
+func (m *tableLoadMeter) recordRead(q *command.Read, first *command.ReadChunk) {
+	m.record(q.Table, len(q.Targets) == 0 && !q.Home, catalog.RowLoad(first.Scanned, 0))
 }
 
 func (m *tableLoadMeter) recordWrite(w *command.Write) {
-	m.record(w.Table, len(w.Targets) == 0 && !w.Home)
+	m.record(w.Table, len(w.Targets) == 0 && !w.Home, catalog.RowLoad(0, int64(len(w.Targets))))
 }
 
 // recordCommand charges a commit to its first table, and ignores the commands that clients do not send.
@@ -90,7 +96,7 @@ func (m *tableLoadMeter) recordCommand(body command.Body) {
 		if len(b.Part.Writes) > 0 {
 			m.recordWrite(b.Part.Writes[0])
 		} else if len(b.Part.Tables) > 0 {
-			m.record(b.Part.Tables[0].Table, len(b.Part.Effects) == 0)
+			m.record(b.Part.Tables[0].Table, len(b.Part.Effects) == 0, catalog.RowLoad(0, int64(len(b.Part.Effects))))
 		}
 	}
 }
@@ -110,8 +116,7 @@ func (m *tableLoadMeter) rates() map[object.TableID]TableUsage {
 	defer m.mu.Unlock()
 	rates := make(map[object.TableID]TableUsage, len(m.previous))
 	for table, c := range m.previous {
-		perSample := (1 << tableLoadSampleBits) / m.took.Seconds()
-		rates[table] = TableUsage{Load: float64(c.all) * perSample, ScanLoad: float64(c.scans) * perSample}
+		rates[table] = TableUsage{Load: float64(c.all) / m.took.Seconds(), ScanLoad: float64(c.scans) / m.took.Seconds()}
 	}
 	return rates
 }

@@ -115,7 +115,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 	if deps.Clock == nil {
 		deps.Clock = systemClock{}
 	}
-	x := &Executor{cfg: cfg, deps: deps, groupWork: traffic.NewLedger(), limiter: traffic.NewLimiter(deps.Catalog.Catalog, deps.GroupSizes)}
+	x := &Executor{cfg: cfg, deps: deps, limiter: traffic.NewLimiter(deps.Catalog.Catalog, deps.GroupSizes)}
 	x.router = routing.New(routing.Config{Logger: cfg.Logger, Rand: cfg.Rand},
 		deps.Catalog, deps.Directory, deps.Partitions)
 	x.statistics = statistics.NewCache(statistics.Config{
@@ -138,6 +138,7 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		Txns: x.txns, Catalog: deps.Catalog, Directory: deps.Directory, Partitions: deps.Partitions,
 		Status: deps.Status, Samples: deps.Samples, Now: deps.Clock.Now, Background: x.background.start,
 	})
+	x.groupWork = traffic.NewLedger(x.scans.Traffic())
 	x.moves = move.New(move.Config{RelocateQueue: cfg.RelocateQueue, Logger: cfg.Logger, Now: deps.Clock.Now}, move.Dependencies{
 		Router: x.router, Catalog: deps.Catalog, Directory: deps.Directory, Mover: deps.Mover, Policies: deps.Policies,
 		MoveToNode: deps.MoveToNode, ChangeEntries: deps.Schema.ChangeEntries, Background: x.relocationStatement,

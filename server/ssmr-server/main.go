@@ -16,8 +16,10 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/ssmr/ssmr/configs"
+	"github.com/ssmr/ssmr/internal/resource/machine"
 	"github.com/ssmr/ssmr/internal/testhooks/crashpoint"
 	"github.com/ssmr/ssmr/server"
 	"github.com/ssmr/ssmr/server/cluster/clocksync"
@@ -92,6 +94,7 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 		os.Exit(exitFailure)
 	}()
 	env := server.Environment{ClockSkew: clocksync.SkewFromEnvironment(), CrashPoints: crashpoint.FromEnvironment()}
+	env.CPU = func() (time.Duration, float64) { return machine.CPUTime(), machine.Cores(os.DirFS("/")) }
 	return server.Run(context.Background(), server.Config{Config: *cfg, Logger: log, Env: env}, stop, func(node *server.Node) {
 		if cfg.Log.Format == "text" {
 			fmt.Fprint(stdout, node.Greeting())

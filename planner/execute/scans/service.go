@@ -77,9 +77,9 @@ func (svc *Service) Counters() []status.Counter {
 	)
 }
 
-// GroupTraffic returns the placement groups that this node's clients access most often, in no particular order.
-// Each access of a statement to a table counts as one command.
-func (svc *Service) GroupTraffic() []traffic.Group { return svc.traffic.Groups() }
+// Traffic returns the counter of the placement groups that this node's statements access most often. Each access of a statement to
+// a table counts as one command.
+func (svc *Service) Traffic() *traffic.Counter { return svc.traffic }
 
 // Open starts a statement that only reads. The caller must close it.
 func (svc *Service) Open(ctx context.Context, spec stmt.Spec) *Scanner {

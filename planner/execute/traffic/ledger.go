@@ -28,6 +28,7 @@ const (
 // Ledger holds the cumulative work of a node for each placement group. If it is full, it evicts the placement groups with the
 // least execution time. It is safe for concurrent use.
 type Ledger struct {
+	recent  *Counter
 	seed    maphash.Seed
 	shards  [ledgerShards]ledgerShard
 	evicted atomic.Int64
@@ -39,9 +40,9 @@ type ledgerShard struct {
 	bytes int
 }
 
-// NewLedger returns an empty Ledger.
-func NewLedger() *Ledger {
-	l := &Ledger{seed: maphash.MakeSeed()}
+// NewLedger returns an empty Ledger that also counts the rows in recent, which may be nil.
+func NewLedger(recent *Counter) *Ledger {
+	l := &Ledger{recent: recent, seed: maphash.MakeSeed()}
 	for i := range l.shards {
 		l.shards[i].work = make(map[object.ID]status.Work)
 	}
@@ -49,6 +50,7 @@ func NewLedger() *Ledger {
 }
 
 func (l *Ledger) add(group object.ID, w status.Work) {
+	l.recent.countRows(group, w)
 	s := &l.shards[maphash.String(l.seed, string(group))%ledgerShards]
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,6 +8,7 @@ import (
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/plans/plan"
+	"github.com/ssmr/ssmr/planner/sysviews/status"
 )
 
 const (
@@ -26,10 +27,13 @@ type Counter struct {
 	clock func() time.Time
 
 	mu                sync.Mutex // guards the fields below
-	current, previous map[object.ID]int64
+	current, previous map[object.ID]counts
 	began             time.Time     // start of the current window
 	took              time.Duration // length of the previous window
 }
+
+// counts holds the commands of a placement group, and the catalog.RowLoad of its statements.
+type counts struct{ commands, rowLoad int64 }
 
 // New returns a Counter that reads the time from clock.
 func New(clock func() time.Time) *Counter { return &Counter{clock: clock} }
@@ -69,20 +73,41 @@ func (c *Counter) count(group object.ID) {
 	c.rotateWindow(now)
 	if _, known := c.current[group]; !known && len(c.current) >= maxCounted {
 		for id, n := range c.current {
-			if c.current[id] = n - 1; n == 1 {
+			if n.rowLoad > 0 {
+				n.rowLoad--
+			} else {
+				n.commands--
+			}
+			if c.current[id] = n; n.commands == 0 {
 				delete(c.current, id)
 			}
 		}
 		return
 	}
-	c.current[group]++
+	n := c.current[group]
+	n.commands++
+	c.current[group] = n
+}
+
+// countRows adds the rows of a statement to a placement group whose commands are being counted. c may be nil.
+func (c *Counter) countRows(group object.ID, w status.Work) {
+	load := catalog.RowLoad(w.RowsRead, w.RowsWritten)
+	if c == nil || load == 0 {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n, known := c.current[group]; known {
+		n.rowLoad += load
+		c.current[group] = n
+	}
 }
 
 // rotateWindow starts a new window if the current one has ended. The caller must hold mu.
 func (c *Counter) rotateWindow(now time.Time) {
 	if took := now.Sub(c.began); c.current == nil || took >= trafficWindow {
 		c.previous, c.took = c.current, took
-		c.current, c.began = make(map[object.ID]int64), now
+		c.current, c.began = make(map[object.ID]counts), now
 	}
 }
 
@@ -90,6 +115,8 @@ func (c *Counter) rotateWindow(now time.Time) {
 type Group struct {
 	Group             []byte  `json:"group"` // the group's id (catalog.Table.DirectoryID)
 	CommandsPerSecond float64 `json:"commands_per_second"`
+	// RowLoad is the catalog.RowLoad per second.
+	RowLoad float64 `json:"row_load,omitempty"`
 }
 
 // Groups returns the rates of the busiest placement groups, in no particular order.
@@ -107,12 +134,16 @@ func (c *Counter) Groups() []Group {
 	}
 	seconds = max(seconds, 1)
 	out := make([]Group, 0, len(c.current)+len(c.previous))
-	for id, n := range c.current {
-		out = append(out, Group{[]byte(id), float64(n+c.previous[id]) / seconds})
+	add := func(id object.ID) {
+		a, b := c.current[id], c.previous[id]
+		out = append(out, Group{[]byte(id), float64(a.commands+b.commands) / seconds, float64(a.rowLoad+b.rowLoad) / seconds})
 	}
-	for id, n := range c.previous {
+	for id := range c.current {
+		add(id)
+	}
+	for id := range c.previous {
 		if _, both := c.current[id]; !both {
-			out = append(out, Group{[]byte(id), float64(n) / seconds})
+			add(id)
 		}
 	}
 	return out

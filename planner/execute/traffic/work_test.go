@@ -37,7 +37,7 @@ func keysOf(t *testing.T, rooms ...string) *plan.ResolvedKeys {
 }
 
 func TestMeterDividesWork(t *testing.T) {
-	table, clock, l := messages(), new(setClock), NewLedger()
+	table, clock, l := messages(), new(setClock), NewLedger(nil)
 	m := NewMeter(clock, nil)
 	m.NoteAccess(table, keysOf(t, "wrong guess"))
 	m.Forget()
@@ -65,7 +65,7 @@ func TestMeterDividesWork(t *testing.T) {
 }
 
 func TestNestedTimeIsChargedOnce(t *testing.T) {
-	clock, l, session := new(setClock), NewLedger(), new(Session)
+	clock, l, session := new(setClock), NewLedger(nil), new(Session)
 	var run func(rooms ...string)
 	run = func(rooms ...string) {
 		m := NewMeter(clock, session)
@@ -103,7 +103,7 @@ func TestStatementsWithoutLimitsDoNotAllocate(t *testing.T) {
 
 func TestLedgerCapacity(t *testing.T) {
 	for _, test := range []struct{ groups, keyBytes int }{{100_000, 10}, {10_000, maxCountedKey}} {
-		l := NewLedger()
+		l := NewLedger(nil)
 		for n := range test.groups {
 			l.add(object.ID(fmt.Sprintf("%0*d", test.keyBytes, n)), status.Work{RowsRead: 1})
 		}
@@ -114,7 +114,7 @@ func TestLedgerCapacity(t *testing.T) {
 }
 
 func TestLedgerKeepsTheHeaviest(t *testing.T) {
-	l := NewLedger()
+	l := NewLedger(nil)
 	add := func(room string, took time.Duration) {
 		l.add(messages().DirectoryID(messageID(t, room, 0)), status.Work{Time: took})
 	}
@@ -135,4 +135,23 @@ func TestLedgerKeepsTheHeaviest(t *testing.T) {
 func FuzzReport(f *testing.F) {
 	f.Add([]byte(Report(nil).Append("group", status.Work{RowsRead: 1, RowsWritten: 2, Time: 3})))
 	f.Fuzz(func(_ *testing.T, b []byte) { _ = Report(b).AddTo(make(map[object.ID]status.Work)) })
+}
+
+func TestRowsAddToLoadOfGroup(t *testing.T) {
+	table, clock := messages(), &setClock{now: time.Unix(1, 0)}
+	counter := New(clock.Now)
+	l := NewLedger(counter)
+	for room, rows := range map[string]int64{"light": 3, "heavy": 3200} {
+		m, keys := NewMeter(clock, nil), keysOf(t, room)
+		counter.Record(table, keys)
+		m.NoteAccess(table, keys)
+		m.Charge(l, rows)
+	}
+	got := make(map[string]float64)
+	for _, g := range counter.Groups() {
+		got[status.PlacementGroupKey(nil, table, object.ID(g.Group))[0]] = g.CommandsPerSecond + g.RowLoad
+	}
+	if want := map[string]float64{"light": 1, "heavy": 101}; !maps.Equal(got, want) {
+		t.Errorf("got the loads %v, want %v", got, want)
+	}
 }

@@ -45,7 +45,7 @@ func (s *schema) autoUsage() (u catalog.Usage, needsSpreading bool) {
 			u.Bytes += t.size.Bytes
 		}
 	}
-	return u, s.catalog.Cluster.Settings.Pressure(u) >= 1
+	return u, s.catalog.Cluster.Pressure(u) >= 1
 }
 
 // placeAutoTables decides on the auto tables that the search has left alone. They share a partition with their related
@@ -137,7 +137,7 @@ func (s *schema) reportNeedToSpread(a *Advice) {
 		return
 	}
 	u, needed := s.autoUsage()
-	limit, verdict := s.catalog.Cluster.Settings.SplitThreshold(), "not needed yet"
+	limit, verdict := s.catalog.Cluster.SplitThreshold(), "not needed yet"
 	if needed {
 		verdict = "needed"
 	}

@@ -46,7 +46,7 @@ func Review(_ context.Context, in Input) (*Advice, error) {
 		usage.Bytes += t.size.Bytes
 	}
 	switch {
-	case usage.Bytes >= s.catalog.Cluster.Settings.SplitThreshold().Bytes:
+	case usage.Bytes >= s.catalog.Cluster.SplitThreshold().Bytes:
 		a.Summary += " The tables stay spread, because they exceed split_size."
 	case slices.ContainsFunc(returning, func(t *table) bool { return t.fixed || t.Spread.Reason == "" && !t.InSchemaGroup() }):
 		a.Summary += " The tables stay spread, because a user has added tables to their placement groups."

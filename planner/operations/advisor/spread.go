@@ -32,7 +32,7 @@ func Spread(ctx context.Context, in Input) (*Advice, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit := s.catalog.Cluster.Settings.SplitThreshold()
+	limit := s.catalog.Cluster.SplitThreshold()
 	tooLarge, verdict := usage.Bytes >= limit.Bytes, ""
 	switch p := a.Prediction; {
 	case slices.ContainsFunc(a.Changes, Change.inheritsPolicy):

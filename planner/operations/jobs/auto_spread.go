@@ -114,7 +114,7 @@ func dueForSpreading(snap *catalog.Snapshot, now time.Time) map[tableOwner]bool 
 		if snap.IsStaged(s) {
 			continue
 		}
-		if c.Settings.Pressure(c.Weights.Databases[snap.DatabaseSlot(s.Database)]) < 1 || c.DatabasePin(s.Database) != nil || snap.TemporarySchema(s.ID) {
+		if c.Pressure(c.Weights.Databases[snap.DatabaseSlot(s.Database)]) < 1 || c.DatabasePin(s.Database) != nil || snap.TemporarySchema(s.ID) {
 			continue
 		}
 		for _, t := range snap.StoredTablesIn(s.ID) {

@@ -121,7 +121,7 @@ func clusterRow(ctx context.Context, in Source, snap *catalog.Snapshot) []datum.
 		integer(snap.Cluster.Version), integer(s.ReplicationFactor), integer(max(s.Partitions, len(snap.Partitions))), text(allocator),
 		integer(s.MaxReplicaMoves), interval(s.DeadNodeTimeout), datum.NewBool(s.AutoSplit), interval(s.AutoSplitDelay),
 		integer(len(snap.Partitions)), datum.NewBool(settled(snap) && !in.IsRebuilding(ctx, &snap.Cluster)),
-		integer(max(s.RaftGroups, len(snap.Cluster.RaftGroups))), datum.NewInt(s.SplitThreshold().Bytes), datum.NewInt(s.SplitThreshold().Load),
+		integer(max(s.RaftGroups, len(snap.Cluster.RaftGroups))), datum.NewInt(snap.Cluster.SplitThreshold().Bytes), datum.NewInt(snap.Cluster.SplitThreshold().Load),
 		datum.NewBool(!s.NoAutoSpread), datum.NewBool(!s.NoAutoBalance),
 	}
 }

@@ -143,6 +143,7 @@ type Lock struct {
 type PlacementGroup struct {
 	ID                object.ID // see catalog.Table.DirectoryID
 	CommandsPerSecond float64
+	RowLoad           float64                // see catalog.RowLoad; per second
 	Regions           map[string]float64     // CommandsPerSecond by the region of the clients' nodes
 	Placed            catalog.PlacementEvent // PlacementEvent.At is zero if it has never left its home partition
 	Size              *Size                  // nil if it is unknown

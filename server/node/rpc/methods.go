@@ -26,6 +26,9 @@ const (
 // MethodUsage requests the size and load of a node's replicas.
 const MethodUsage uint16 = 0x0342
 
+// MethodCPUUse requests the CPU time that a node uses and may use.
+const MethodCPUUse uint16 = 0x0327
+
 // MethodWallClock requests the time of a node's wall clock.
 const MethodWallClock uint16 = 0x0343
 

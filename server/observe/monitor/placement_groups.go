@@ -28,6 +28,7 @@ func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, erro
 		}
 		g := &groups[index[id]]
 		g.CommandsPerSecond += t.CommandsPerSecond
+		g.RowLoad += t.RowLoad
 		if n := cluster.Node(node); n != nil && n.Labels[catalog.RegionLabel] != "" {
 			if g.Regions == nil {
 				g.Regions = make(map[string]float64)

@@ -25,7 +25,7 @@ func (d *decision) databaseSplit(counts func(*node) bool) *proposal {
 			break
 		}
 		nodes := d.count(func(n *node) bool { return counts(n) && g.allows(n) })
-		if nodes <= d.settings.ReplicationFactor || busy >= nodes && g.pressure*float64(nodes) <= maxLeaderShare*total {
+		if nodes <= 1 || d.divisiblePressure(g.usage, nodes) < 1 || busy >= nodes && g.pressure*float64(nodes) <= maxLeaderShare*total {
 			continue
 		}
 		if p := d.divideDatabases(g); p != nil {
@@ -39,7 +39,7 @@ func (d *decision) databaseSplit(counts func(*node) bool) *proposal {
 // accounts for nearly all of the pressure.
 func (d *decision) divideDatabases(g *raftGroup) *proposal {
 	p := &proposal{group: g, reason: "the databases of the Raft group exceed split_size or split_load"}
-	ofPartition := func(p partition) float64 { return d.settings.Pressure(p.usage) }
+	ofPartition := func(p partition) float64 { return d.plan.Next.Pressure(p.usage) }
 	for _, leaving := range lighterHalf(g.partitions, ofPartition) {
 		p.partitions = append(p.partitions, leaving.ID)
 	}
@@ -47,7 +47,7 @@ func (d *decision) divideDatabases(g *raftGroup) *proposal {
 		return p
 	}
 	heaviest := slices.MaxFunc(g.partitions, func(a, b partition) int { return cmp.Compare(ofPartition(a), ofPartition(b)) })
-	p.slots = lighterHalf(heaviest.databases, func(slot object.HashSlot) float64 { return d.settings.Pressure(d.plan.Next.Weights.Databases[slot]) })
+	p.slots = lighterHalf(heaviest.databases, func(slot object.HashSlot) float64 { return d.plan.Next.Pressure(d.plan.Next.Weights.Databases[slot]) })
 	if slices.Sort(p.slots); p.slots == nil || d.partitions >= MaxAutomaticPartitions {
 		return nil
 	}

@@ -24,7 +24,7 @@ func (s *simulation) addDatabases(usages ...catalog.Usage) {
 // measure adds a sample of the usage, in which each load is off by up to 10%.
 func (s *simulation) measure() {
 	noise := rand.New(rand.NewPCG(uint64(s.Now.Unix()), 0))
-	sample := catalog.Weights{Spread: s.usage.Spread, Databases: make(map[object.HashSlot]catalog.Usage)}
+	sample := catalog.Weights{Spread: s.usage.Spread, NodeCapacity: s.usage.NodeCapacity, Databases: make(map[object.HashSlot]catalog.Usage)}
 	for _, slot := range slices.Sorted(maps.Keys(s.usage.Databases)) {
 		u := s.usage.Databases[slot]
 		sample.Databases[slot] = catalog.Usage{Bytes: u.Bytes, Load: u.Load * (90 + noise.Int64N(21)) / 100}
@@ -66,9 +66,10 @@ func TestGrowthFollowsUsage(t *testing.T) {
 		t.Skip("computes on one goroutine")
 	}
 	times := func(n int, u catalog.Usage) []catalog.Usage { return slices.Repeat([]catalog.Usage{u}, n) }
-	busy, light := catalog.Usage{Load: 2000}, catalog.Usage{Load: 20}
+	busy, light, large := catalog.Usage{Load: 2000}, catalog.Usage{Load: 20}, catalog.Usage{Bytes: 20 << 30}
 	for name, test := range map[string]struct {
 		nodes, raftGroups int
+		capacity          int64
 		databases         []catalog.Usage
 		spread            catalog.Usage
 		want              [3]int // partitions, Raft groups, and nodes that lead a database
@@ -77,10 +78,14 @@ func TestGrowthFollowsUsage(t *testing.T) {
 		"one busy database":    {nodes: 6, databases: append(times(5, light), busy), want: [3]int{4, 1, 1}},
 		"two busy databases":   {nodes: 6, databases: times(2, busy), want: [3]int{4, 2, 2}},
 		"six busy databases":   {nodes: 6, databases: times(6, busy), want: [3]int{6, 6, 6}},
-		"six large databases":  {nodes: 6, databases: times(6, catalog.Usage{Bytes: 20 << 30}), want: [3]int{6, 6, 6}},
+		"six large databases":  {nodes: 6, databases: times(6, large), want: [3]int{6, 6, 6}},
 		"twelve on twelve":     {nodes: 12, databases: times(12, busy), want: [3]int{12, 12, 12}},
 		"many light databases": {nodes: 6, databases: times(80, light), want: [3]int{4, 2, 2}},
-		"three nodes":          {nodes: 3, databases: times(6, busy), spread: busy, want: [3]int{4, 1, 1}},
+		"large on three":       {nodes: 3, databases: times(6, large), spread: large, want: [3]int{4, 1, 1}},
+		"busy on three":        {nodes: 3, databases: times(6, busy), want: [3]int{4, 4, 3}},
+		"spread on three":      {nodes: 3, spread: catalog.Usage{Load: 2500}, want: [3]int{8, 3, 0}},
+		"fast nodes":           {nodes: 6, capacity: 50000, databases: times(6, busy), spread: busy, want: [3]int{4, 1, 1}},
+		"slow nodes":           {nodes: 6, capacity: 400, spread: catalog.Usage{Load: 300}, want: [3]int{4, 2, 0}},
 		"busy spread tables":   {nodes: 6, spread: catalog.Usage{Load: 1500}, want: [3]int{4, 2, 0}},
 		"huge spread tables":   {nodes: 6, spread: catalog.Usage{Bytes: 1 << 60}, want: [3]int{16, 6, 0}},
 		"requested":            {nodes: 6, raftGroups: 6, databases: times(4, light), want: [3]int{16, 6, 4}},
@@ -90,6 +95,7 @@ func TestGrowthFollowsUsage(t *testing.T) {
 			s := newSimulation(t, newTestCluster(nodesInZones(1, 3)).found(0, 0))
 			s.addDatabases(test.databases...)
 			s.usage.Spread, s.Cluster.Settings.RaftGroups = test.spread, test.raftGroups
+			s.usage.NodeCapacity = test.capacity
 			s.join(nodesInZones(4, test.nodes))
 			plan := s.converge()
 			if got := [3]int{len(s.Partitions), len(s.Cluster.RaftGroups), s.databaseLeaders()}; got != test.want || len(plan.Pending) > 0 {

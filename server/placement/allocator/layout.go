@@ -49,7 +49,8 @@ type raftGroup struct {
 	*catalog.RaftGroup
 	partitions []partition // by ID
 	slots      int         // the sum over the partitions
-	// pressure is the usage of the Raft group's databases, as a multiple of the split threshold.
+	// usage is that of the Raft group's databases, and pressure is the same as a multiple of the split threshold.
+	usage    catalog.Usage
 	pressure float64
 	// weight is the Raft group's cost to a node, used to balance replicas and leaders. See weigh.
 	weight int
@@ -151,24 +152,23 @@ func (g *raftGroup) hasHeavyDatabases() bool { return g.pressure >= minBalancedP
 
 // weigh sets the pressures and weights. A pressure of 1 weighs as much as all hash slots of an idle cluster.
 func (l *layout) weigh(c *catalog.Cluster) {
-	perSlot := 1 + c.Settings.Pressure(c.Weights.Spread)
+	perSlot := 1 + c.Pressure(c.Weights.Spread)
 	total := perSlot
 	for _, g := range l.groups {
-		var usage catalog.Usage
 		for _, p := range g.partitions {
-			usage = usage.Plus(p.usage)
+			g.usage = g.usage.Plus(p.usage)
 		}
-		g.pressure = c.Settings.Pressure(usage)
+		g.pressure = c.Pressure(g.usage)
 		total += g.pressure
 		for _, p := range g.partitions {
-			total += c.Settings.Pressure(c.Weights.Partitions[p.ID])
+			total += c.Pressure(c.Weights.Partitions[p.ID])
 		}
 	}
 	for _, g := range l.groups {
 		weight := perSlot * float64(g.slots)
 		for _, p := range g.partitions {
 			if usage, measured := c.Weights.Partitions[p.ID]; measured { // it replaces the partition's share by slots
-				weight += c.Settings.Pressure(usage)*object.NumHashSlots - (perSlot-1)*float64(p.slots)
+				weight += c.Pressure(usage)*object.NumHashSlots - (perSlot-1)*float64(p.slots)
 			}
 		}
 		if g.hasHeavyDatabases() {

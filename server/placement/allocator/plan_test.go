@@ -21,6 +21,7 @@ func TestDecide(t *testing.T) {
 		}
 	}
 	later := func(c *testCluster) { fourPartitions(c); c.Now = c.Now.Add(c.Cluster.Settings.AutoSplitDelay) }
+	large := func(c *testCluster) { later(c); c.Cluster.Weights.Spread = catalog.Usage{Bytes: 1 << 60} }
 	for _, test := range []struct {
 		name, nodes string
 		groups      string // separated by commas
@@ -28,7 +29,10 @@ func TestDecide(t *testing.T) {
 		want        string
 	}{
 		{"one node", "a", "a", nil, ""},
-		{"three nodes", "a b c", "a b c", later, ""},
+		{"three large nodes", "a b c", "a b c", large, ""},
+		{"three busy nodes", "a b c", "a b c", later, `
+			start: split partitions until there are 8 | the size or load of the spread tables needs 3 leaders
+			running: split partitions until there are 8 | the cluster has fewer partitions than its setting | 4 of 8 partitions exist`},
 		{"a second node gets no replica", "a b", "a", nil, `
 			blocked 0: add replicas | the Raft group has 1 replica, and the replication factor is 3 | 2 replicas would tolerate no more failures than 1; one more node is needed`},
 		{"two replicas are kept", "a b", "a b", nil, `
@@ -164,7 +168,7 @@ func TestDecide(t *testing.T) {
 		{"a requested split does not wait", "a", "a", func(c *testCluster) { c.addPartition(0, ""); c.Cluster.Settings.RaftGroups = 2 }, `
 			start 0: give partition 2 a new Raft group | raft_groups is 2`},
 		{"automatic splits are off", "a b c d", "a b c", func(c *testCluster) { later(c); c.Cluster.Settings.AutoSplit = false }, ""},
-		{"a silent node causes no split", "a b c d", "a b c", func(c *testCluster) { later(c); c.kill("d") }, ""},
+		{"a silent node causes no split", "a b c d", "a b c", func(c *testCluster) { large(c); c.kill("d") }, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			c := newTestCluster(test.nodes, strings.Split(test.groups, ",")...)

@@ -175,7 +175,11 @@ func (s *simulation) checkBalance(maxLed float64, maxGroupsPerNode int) {
 
 func TestInitialLayoutIsStable(t *testing.T) {
 	for nodes, want := range map[int][2]int{1: {4, 1}, 2: {4, 1}, 3: {4, 1}, 4: {4, 4}, 5: {8, 5}, 6: {16, 6}, 7: {16, 7}, 12: {32, 12}, 30: {128, 30}} {
-		s := newSimulation(t, newTestCluster(nodesInZones(1, nodes)).found(0, 0).overload())
+		c := newTestCluster(nodesInZones(1, nodes)).found(0, 0)
+		if nodes > 3 { // fewer nodes start with one Raft group, which load splits
+			c.overload()
+		}
+		s := newSimulation(t, c)
 		if got := [2]int{len(s.Partitions), len(s.Cluster.RaftGroups)}; got != want {
 			t.Errorf("%d nodes get %v partitions and Raft groups, want %v", nodes, got, want)
 		}

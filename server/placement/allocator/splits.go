@@ -72,15 +72,24 @@ type growth struct {
 	share float64 // the slots that one node should lead
 }
 
-// nextGrowth returns the heaviest Raft group that should be split if up to limit of the nodes for which counts is true
-// are to lead equal shares of the spread tables. Fewer nodes never need a split that more nodes do not need.
-func (l *layout) nextGrowth(counts func(*node) bool, factor, limit int) (next growth) {
+// divisiblePressure returns the pressure of the part of u that splits can divide among a number of nodes. If every node stores all
+// rows, that is only the load.
+func (d *decision) divisiblePressure(u catalog.Usage, nodes int) float64 {
+	if nodes <= d.settings.ReplicationFactor {
+		u.Bytes = 0
+	}
+	return d.plan.Next.Pressure(u)
+}
+
+// nextGrowth returns the heaviest Raft group that should be split if the nodes for which counts is true are to lead equal shares
+// of the spread tables, as far as their pressure calls for it. Fewer nodes never need a split that more nodes do not need.
+func (d *decision) nextGrowth(counts func(*node) bool) (next growth) {
 	type class struct { // the Raft groups that have the same requirement
 		groups []*raftGroup
 		slots  int
 	}
 	classes, total := make(map[string]*class), 0
-	for _, g := range l.groups {
+	for _, g := range d.groups {
 		if !slices.ContainsFunc(g.partitions, func(p partition) bool { return !p.dedicated }) || len(g.requirements) > 1 {
 			continue
 		}
@@ -91,13 +100,13 @@ func (l *layout) nextGrowth(counts func(*node) bool, factor, limit int) (next gr
 		c := classes[key]
 		c.groups, c.slots, total = append(c.groups, g), c.slots+g.slots, total+g.slots
 	}
-	nodes := min(l.count(counts), limit)
 	for _, key := range slices.Sorted(maps.Keys(classes)) {
 		c := classes[key]
-		allowed := l.count(func(n *node) bool { return counts(n) && c.groups[0].allows(n) })
-		if allowed <= factor {
-			continue // every node holds all of the data
+		allowed := d.count(func(n *node) bool { return counts(n) && c.groups[0].allows(n) })
+		if allowed <= 1 {
+			continue
 		}
+		nodes := min(d.count(counts), 1+int(d.divisiblePressure(d.plan.Next.Weights.Spread, allowed)))
 		leaders := min(allowed, max(1, (nodes*c.slots+total/2)/total))
 		share := float64(c.slots) / float64(leaders)
 		for _, g := range c.groups {
@@ -187,7 +196,7 @@ func (d *decision) requestedSplit() *proposal {
 // spreadSplit proposes to add partitions and then Raft groups, until each leader's share of the spread tables is below the
 // split threshold, or all nodes for which counts is true can lead an equal share.
 func (d *decision) spreadSplit(counts func(*node) bool) *proposal {
-	next := d.nextGrowth(counts, d.settings.ReplicationFactor, 1+int(d.settings.Pressure(d.plan.Next.Weights.Spread)))
+	next := d.nextGrowth(counts)
 	if next.group == nil {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
+	"github.com/ssmr/ssmr/internal/format"
 	"github.com/ssmr/ssmr/internal/object"
 )
 
@@ -54,11 +55,17 @@ func (d *decision) reweigh(samples []catalog.Weights) {
 			next.Databases[db.Slot] = u
 		}
 	}
+	if d.plan.Next.Has(format.NodeCapacity) {
+		next.NodeCapacity = d.sustainedUsage(catalog.Usage{Load: old.NodeCapacity}, samples, func(w catalog.Weights) catalog.Usage {
+			return catalog.Usage{Load: w.NodeCapacity}
+		}).Load
+	}
 	sameLayout := len(samples[0].Partitions) == d.partitions // a slot split makes the earlier samples of its source wrong
 	if sameLayout {
 		next.Partitions = d.unevenPartitions(samples, next.Spread)
 	}
-	changed := next.Spread != old.Spread || !maps.Equal(next.Databases, old.Databases) || !maps.Equal(next.Partitions, old.Partitions)
+	changed := next.Spread != old.Spread || next.NodeCapacity != old.NodeCapacity ||
+		!maps.Equal(next.Databases, old.Databases) || !maps.Equal(next.Partitions, old.Partitions)
 	step := Step{Action: RecordWeights, Description: "record the size and load of the databases", Reason: "they have changed"}
 	if changed && d.start(step) {
 		d.plan.Next.Weights = next
@@ -76,7 +83,7 @@ func (d *decision) unevenPartitions(samples []catalog.Weights, spread catalog.Us
 			if !recorded || d.sustainedUsage(u, samples, of) != u {
 				u = d.sustainedUsage(estimate, samples, of)
 			}
-			if u == estimate || max(d.settings.Pressure(u), d.settings.Pressure(estimate)) < minPartitionPressure {
+			if u == estimate || max(d.plan.Next.Pressure(u), d.plan.Next.Pressure(estimate)) < minPartitionPressure {
 				continue
 			}
 			if uneven == nil {
@@ -94,7 +101,7 @@ func (d *decision) sustainedUsage(recorded catalog.Usage, samples []catalog.Weig
 	for i, s := range samples {
 		sizes[i], loads[i] = of(s).Bytes, of(s).Load
 	}
-	threshold := d.settings.SplitThreshold()
+	threshold := d.plan.Next.SplitThreshold()
 	return catalog.Usage{Bytes: sustained(recorded.Bytes, sizes, threshold.Bytes), Load: sustained(recorded.Load, loads, threshold.Load)}
 }
 

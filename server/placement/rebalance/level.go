@@ -42,7 +42,7 @@ func (h *loadHistory) add(busy []status.PlacementGroup) {
 			h.rates[g.ID] = new(series)
 			h.keyBytes += len(g.ID)
 		}
-		h.rates[g.ID][h.samples] = g.CommandsPerSecond
+		h.rates[g.ID][h.samples] = g.CommandsPerSecond + g.RowLoad
 	}
 	h.samples++
 }
@@ -52,7 +52,7 @@ func (h *loadHistory) add(busy []status.PlacementGroup) {
 func (l *Loop) level(ctx context.Context, busy []status.PlacementGroup) {
 	snap, total, movable := l.deps.Oracle.Catalog(), 0.0, false
 	for _, g := range busy {
-		total += g.CommandsPerSecond
+		total += g.CommandsPerSecond + g.RowLoad
 		movable = movable || l.leveledName(g.ID) != nil
 	}
 	if !movable || total < minBusyLoad(&snap.Cluster) {

@@ -22,7 +22,7 @@ const (
 )
 
 // minBusyLoad returns the commands per second below which a node needs no relief.
-func minBusyLoad(c *catalog.Cluster) float64 { return float64(c.Settings.SplitThreshold().Load) / 10 }
+func minBusyLoad(c *catalog.Cluster) float64 { return float64(c.SplitThreshold().Load) / 10 }
 
 // series holds the commands per second in consecutive samples, which span about a minute.
 type series [10]float64
