@@ -106,7 +106,7 @@ func (s *Server) Serve(l net.Listener) error {
 // disconnectPollInterval is the minimum interval at which the server checks whether clients with running statements
 // are still connected. With hundreds of clients the interval grows, to keep polling below 1% of a CPU. It is then
 // the sum of pollDelayPerClient for each connection and pollDelayPerStatement for each running statement.
-const disconnectPollInterval, pollDelayPerClient, pollDelayPerStatement = 5 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
+const disconnectPollInterval, pollDelayPerClient, pollDelayPerStatement = 50 * time.Millisecond, 10 * time.Microsecond, 100 * time.Microsecond
 
 // watchDisconnects cancels the statements of clients that have disconnected, until the server has shut down. A
 // statement that does no network I/O would not notice otherwise.

@@ -30,8 +30,9 @@ type Environment struct {
 	Pause replication.PauseHook
 	// CPULoad returns the machine's CPU load, from 0 (idle) to 1 (busy). The default measures it.
 	CPULoad func() float64
-	// CPU returns the CPU time that the node has used so far, and the cores that it may use. By default, both are unknown.
-	CPU func() (used time.Duration, cores float64)
+	// CPUTime returns the CPU time that the node has used so far, and Cores returns its quota. By default, both are unknown.
+	CPUTime func() time.Duration
+	Cores   func() float64
 	// Overloaded reports whether new statements should wait for admission. The default is admission.Overloaded.
 	Overloaded func() bool
 	// SharedHeap is true if other nodes run in the same process. The size of the heap then does not limit statements.

@@ -83,7 +83,7 @@ func TestFormats(t *testing.T) {
 	formattest.JSON[[]checksums.Problem](g, "replica problems")
 	formattest.JSON[allocator.Report](g, "report to the allocator")
 	formattest.JSON[[]monitor.ReplicaUsage](g, "usage of replicas")
-	g.Constants("methods for the capacity of nodes", formattest.Names{"CPU use": rpc.MethodCPUUse})
+	g.Constants("methods for the capacity of nodes", formattest.Names{"CPU use": rpc.MethodCPUUse, "busiest groups": rpc.MethodBusiestGroups})
 	formattest.JSON[[]monitor.CPUUse](g, "CPU use of a node")
 	formattest.JSON[[]allocator.Step](g, "steps of the allocator")
 	formattest.JSON[sessions.Signal](g, "signal to a session")

@@ -45,6 +45,7 @@ import (
 	"github.com/ssmr/ssmr/server/node/rpc"
 	"github.com/ssmr/ssmr/server/node/sessions"
 	"github.com/ssmr/ssmr/server/node/version"
+	"github.com/ssmr/ssmr/server/observe/console"
 	"github.com/ssmr/ssmr/server/observe/health"
 	"github.com/ssmr/ssmr/server/observe/metrics"
 	"github.com/ssmr/ssmr/server/observe/monitor"
@@ -179,7 +180,7 @@ func (n *Node) startExecutor(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.sql.samples = sampling.New(n.peers, n.view.Cache.Catalog)
+	n.sql.samples = sampling.New(n.peers, n.view.Cache.Catalog, n.cfg.Env.Cores)
 	n.life.run("workload sampler", n.sql.samples.Own.Run)
 	n.sql.admin = &admin.Admin{Finalize: n.sql.upgrades.Finalize, Record: n.view.Cache, Ping: n.ping, PinnedGroup: n.view.Oracle.PinnedGroup}
 	trials := &policyTrials{policies: n.sql.policies, cache: n.view.Cache}
@@ -212,6 +213,7 @@ func (n *Node) startExecutor(context.Context) error {
 	})
 	rpc.Provide(n.peers, rpc.MethodRebalancing, n.sql.rebalancer.Statuses)
 	rpc.Provide(n.peers, rpc.MethodGroupTraffic, executor.Scans().Traffic().Groups)
+	rpc.Provide(n.peers, rpc.MethodBusiestGroups, func() []traffic.Group { return executor.Scans().Traffic().Busiest(console.MaxSampledGroups) })
 	rpc.Provide(n.peers, rpc.MethodGroupWork, executor.GroupWork)
 	rpc.Serve(n.peers, rpc.MethodKeyChangeAge, func(_ context.Context, table object.OID) ([]time.Duration, error) {
 		return []time.Duration{executor.Transactions().KeyChanges.Age(table)}, nil
@@ -314,8 +316,8 @@ func (n *Node) startAllocator(context.Context) error {
 	rpc.Provide(n.peers, rpc.MethodUsage, func() []monitor.ReplicaUsage {
 		return monitor.LocalUsage(n.view.Cache.Catalog(), n.replicas.service.TableUsage())
 	})
-	if n.cfg.Env.CPU != nil {
-		meter := &monitor.CPUMeter{Read: n.cfg.Env.CPU}
+	if env := n.cfg.Env; env.CPUTime != nil && env.Cores != nil {
+		meter := &monitor.CPUMeter{CPUTime: env.CPUTime, Cores: env.Cores}
 		rpc.Provide(n.peers, rpc.MethodCPUUse, func() []monitor.CPUUse { return meter.Use(n.replicas.service.TableUsage()) })
 	}
 	n.peers.Transport.Handle(rpc.MethodAllocatorSteps, func(context.Context, object.NodeID, []byte) ([]byte, error) {

@@ -16,7 +16,6 @@ import (
 	"runtime/debug"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/ssmr/ssmr/configs"
 	"github.com/ssmr/ssmr/internal/resource/machine"
@@ -94,7 +93,8 @@ func serve(cfg *configs.Config, stdout, stderr io.Writer) error {
 		os.Exit(exitFailure)
 	}()
 	env := server.Environment{ClockSkew: clocksync.SkewFromEnvironment(), CrashPoints: crashpoint.FromEnvironment()}
-	env.CPU = func() (time.Duration, float64) { return machine.CPUTime(), machine.Cores(os.DirFS("/")) }
+	env.CPUTime = machine.CPUTime
+	env.Cores = func() float64 { return machine.Cores(os.DirFS("/")) }
 	return server.Run(context.Background(), server.Config{Config: *cfg, Logger: log, Env: env}, stop, func(node *server.Node) {
 		if cfg.Log.Format == "text" {
 			fmt.Fprint(stdout, node.Greeting())

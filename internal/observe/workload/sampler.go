@@ -23,6 +23,8 @@ type Config struct {
 	// Rate is the number of transactions per second above which only some are selected, if each has one statement and one
 	// access. Larger ones count more; see recordingCost. The default, 1,000, takes about 1 % of the time of two processors.
 	Rate int64
+	// Cores returns the CPU quota of the node. Rate is lowered in proportion if that is below two. It may be nil.
+	Cores func() float64
 	// MaxSamples and MaxBytes limit the samples that are kept. Defaults: 65,536 and 16 MiB.
 	MaxSamples, MaxBytes int
 	// MaxAge is how long a sample is kept. Default: 15 minutes.
@@ -117,13 +119,24 @@ func (s *Sampler) Run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		s.selected.Store(0)
-		budget := s.cfg.Rate * minRecordingCost
-		s.weight.Store(max(1, (s.offered.Swap(0)+budget-1)/budget))
+		offered := s.offered.Swap(0)
+		budget := s.budget(offered)
+		s.weight.Store(max(1, (offered+budget-1)/budget))
 		oldest := s.cfg.Now().Add(-s.cfg.MaxAge)
 		s.mu.Lock()
 		s.segments = slices.DeleteFunc(s.segments, func(g *segment) bool { return g.newest.Before(oldest) })
 		s.mu.Unlock()
 	}
+}
+
+// budget returns the recordingCost that the node may spend in a second.
+func (s *Sampler) budget(offered int64) int64 {
+	const minShare = 16 // so that the advice has its samples within seconds
+	full := s.cfg.Rate * minRecordingCost
+	if s.cfg.Cores == nil || offered <= full/minShare { // an idle node need not read its quota
+		return full
+	}
+	return max(int64(float64(full)*min(s.cfg.Cores()/2, 1)), full/minShare, 1)
 }
 
 // Add stores the sample of a committed transaction, after setting its time and node. It does not retain the sample.

@@ -240,3 +240,11 @@ func TestLongTransactionsAreSampledLessOften(t *testing.T) {
 		})
 	}
 }
+
+func TestBudgetFollowsCPUQuota(t *testing.T) {
+	for cores, want := range map[float64]int64{0.01: 187, 0.5: 750, 2: 3000, 64: 3000} {
+		if got := NewSampler(Config{Cores: func() float64 { return cores }}).budget(1 << 20); got != want {
+			t.Errorf("with %g cores, the budget is %d, want %d", cores, got, want)
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package traffic
 
 import (
+	"bytes"
+	"cmp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -147,4 +150,13 @@ func (c *Counter) Groups() []Group {
 		}
 	}
 	return out
+}
+
+// Busiest is like Groups, but returns at most n placement groups, those with the most commands.
+func (c *Counter) Busiest(n int) []Group {
+	groups := c.Groups()
+	slices.SortFunc(groups, func(a, b Group) int {
+		return cmp.Or(cmp.Compare(b.CommandsPerSecond, a.CommandsPerSecond), bytes.Compare(a.Group, b.Group))
+	})
+	return groups[:min(len(groups), n)]
 }

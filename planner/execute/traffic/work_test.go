@@ -154,4 +154,8 @@ func TestRowsAddToLoadOfGroup(t *testing.T) {
 	if want := map[string]float64{"light": 1, "heavy": 101}; !maps.Equal(got, want) {
 		t.Errorf("got the loads %v, want %v", got, want)
 	}
+	counter.Record(table, keysOf(t, "light"))
+	if busiest := counter.Busiest(1); len(busiest) != 1 || busiest[0].CommandsPerSecond != 2 {
+		t.Errorf("got %v, want only the placement group with two commands", busiest)
+	}
 }

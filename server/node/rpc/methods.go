@@ -26,6 +26,9 @@ const (
 // MethodUsage requests the size and load of a node's replicas.
 const MethodUsage uint16 = 0x0342
 
+// MethodBusiestGroups is like MethodGroupTraffic, but requests only as many placement groups as the console shows.
+const MethodBusiestGroups uint16 = 0x0328
+
 // MethodCPUUse requests the CPU time that a node uses and may use.
 const MethodCPUUse uint16 = 0x0327
 

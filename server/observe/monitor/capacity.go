@@ -26,8 +26,9 @@ type CPUUse struct {
 
 // CPUMeter measures a node's CPUUse. It is safe for concurrent use.
 type CPUMeter struct {
-	// Read returns the CPU time that the node has used so far, and the cores that it may use.
-	Read func() (used time.Duration, cores float64)
+	// CPUTime returns the CPU time that the node has used so far, and Cores returns its quota.
+	CPUTime func() time.Duration
+	Cores   func() float64
 
 	mu   sync.Mutex // guards the fields below
 	at   time.Time
@@ -36,7 +37,7 @@ type CPUMeter struct {
 
 // Use returns the average since the previous call. It returns nothing the first time.
 func (m *CPUMeter) Use(replicas map[object.PartitionID]map[object.TableID]service.TableUsage) (list []CPUUse) {
-	used, cores := m.Read()
+	used, cores := m.CPUTime(), m.Cores()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	now := time.Now()

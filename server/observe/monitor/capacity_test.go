@@ -29,7 +29,7 @@ func TestNodeCapacity(t *testing.T) {
 func TestCPUMeterAveragesSincePreviousCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		used := time.Hour
-		m := CPUMeter{Read: func() (time.Duration, float64) { return used, 2 }}
+		m := CPUMeter{CPUTime: func() time.Duration { return used }, Cores: func() float64 { return 2 }}
 		replicas := map[object.PartitionID]map[object.TableID]service.TableUsage{1: {1: {Load: 10}, 2: {Load: 5}}, 2: {1: {Load: 1}}}
 		if got := m.Use(replicas); got != nil {
 			t.Errorf("the first call returned %v", got)

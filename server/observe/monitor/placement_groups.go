@@ -19,9 +19,13 @@ const maxLocatedGroups = 2048
 
 // BusyGroups returns the rates of all placement groups that the nodes have counted, busiest first.
 func (m *Monitor) BusyGroups(ctx context.Context) ([]status.PlacementGroup, error) {
+	return m.sumTraffic(ctx, rpc.MethodGroupTraffic)
+}
+
+func (m *Monitor) sumTraffic(ctx context.Context, method uint16) ([]status.PlacementGroup, error) {
 	var groups []status.PlacementGroup
 	index, cluster := make(map[object.ID]int), m.deps.View.Cluster()
-	_, err := rpc.Gather(ctx, m.deps.Peers, rpc.MethodGroupTraffic, func(t *traffic.Group, node object.NodeID) {
+	_, err := rpc.Gather(ctx, m.deps.Peers, method, func(t *traffic.Group, node object.NodeID) {
 		id := object.ID(t.Group)
 		if _, ok := index[id]; !ok {
 			index[id], groups = len(groups), append(groups, status.PlacementGroup{ID: id})

@@ -23,7 +23,8 @@ func (m *Monitor) SampleTraffic(ctx context.Context) console.Sample {
 	for _, w := range workloads {
 		s.Nodes[w.Node] = console.Totals{Errors: w.Errors, Latency: w.Latency}
 	}
-	if groups, _ := m.BusyGroups(ctx); len(groups) > 0 {
+	// Every node takes this sample, so whole lists would cost in proportion to the tenants and to the square of the nodes.
+	if groups, _ := m.sumTraffic(ctx, rpc.MethodBusiestGroups); len(groups) > 0 {
 		s.Groups, _ = m.LocateGroups(ctx, groups[:min(len(groups), console.MaxSampledGroups)])
 	}
 	return s

@@ -25,9 +25,9 @@ type Cluster struct {
 	cluster *rpc.Peers
 }
 
-// New creates this node's sampler, and serves its samples to the other nodes.
-func New(peers *rpc.Peers, catalog func() *catalog.Snapshot) *Cluster {
-	own := workload.NewSampler(workload.Config{Node: peers.Self(), Catalog: catalog})
+// New creates this node's sampler, and serves its samples to the other nodes. cores may be nil.
+func New(peers *rpc.Peers, catalog func() *catalog.Snapshot, cores func() float64) *Cluster {
+	own := workload.NewSampler(workload.Config{Node: peers.Self(), Catalog: catalog, Cores: cores})
 	rpc.Serve(peers, rpc.MethodSampleSize, own.Size)
 	rpc.Serve(peers, rpc.MethodSamplePage, own.Page)
 	peers.Transport.Handle(rpc.MethodResetSamples, func(context.Context, object.NodeID, []byte) ([]byte, error) {
