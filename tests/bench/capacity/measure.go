@@ -37,6 +37,7 @@ func measureSystem(r *harness.StandaloneReporter, o options, name, system string
 	if system == ssmr {
 		e.place()
 	}
+	e.awaitQuiet()
 	routings, clients := o.routings, o.clients
 	if system == postgres {
 		routings, clients = []string{"random"}, clients[:1]
@@ -67,6 +68,7 @@ func (e experiment) place() {
 	case "advice":
 		e.exec("APPLY PLACEMENT ADVICE FOR "+e.workload.tenantTable, "ANALYZE")
 	case "automatic":
+		e.exec("ALTER CLUSTER SET (auto_split_delay = '20 seconds')") // the default would only lengthen the wait
 		e.setQuota(e.quota)
 		running := e.load(e.clients[0], page, page, page, page, write).start()
 		began, spread := time.Now(), false
@@ -76,6 +78,18 @@ func (e experiment) place() {
 		}
 		e.setQuota(0)
 		fmt.Printf("# %d nodes after %.0f s: spread %t, first error %v\n", len(e.machines), time.Since(began).Seconds(), spread, running.stop())
+	}
+}
+
+// awaitQuiet waits for the background work that a load or a rewrite leaves, such as compactions, but not for ever.
+func (e experiment) awaitQuiet() {
+	const window, maxWindows = time.Second, 20
+	for range maxWindows {
+		stop := e.startClocks()
+		time.Sleep(window)
+		if slices.Max(stop()) < e.quota/2 {
+			return
+		}
 	}
 }
 
