@@ -21,8 +21,7 @@ func (g *RaftGroup) DiscardLog(ctx context.Context, through uint64) error {
 	if err := g.Compact(ctx); err != nil {
 		return err
 	}
-	_, covered := g.snapshots.indexes()
-	if first, _, _ := g.logs.extent(); covered < through && first != 0 && first <= through {
+	if first, _, _ := g.logs.extent(); g.snapshots.index() < through && first != 0 && first <= through {
 		return ErrLogBehindState
 	}
 	return nil
