@@ -41,10 +41,16 @@ func (mgr *Manager) sequences(tx *Transaction) Sequences {
 	return mgr.deps.Sequences
 }
 
+// returnValuesTimeout is the time after which returned values are left as a gap.
+const returnValuesTimeout = time.Second
+
 // ReturnSequenceValues is called if delegated routines run again on the session's node. They then usually get the same values. t may
 // be nil.
 func (t *Transaction) ReturnSequenceValues(ctx context.Context) {
 	if t != nil && t.drawn != nil {
+		// The statement's context has often been canceled, in order to send the statement back.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), returnValuesTimeout)
+		defer cancel()
 		t.drawn.Return(ctx)
 	}
 }

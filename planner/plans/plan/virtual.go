@@ -393,8 +393,8 @@ var virtualTables = map[string]*VirtualTable{
 	// partition. Global index entries and foreign key checks count, but a partition that is only part of a snapshot
 	// does not.
 	//
-	// Each node samples up to 1,000 transactions per second. The figures restart after `pg_stat_statements_reset()`,
-	// and when a table that more than 2 % of the transactions use is altered or truncated.
+	// Each node samples up to 1,000 transactions per second, or fewer if it has less than two cores. The figures restart
+	// after `pg_stat_statements_reset()`, and when a table that more than 2 % of the transactions use is altered or truncated.
 	"locality": {Kind: LocalityTable, Schema: VirtualSchema, Name: "locality", Columns: []VirtualColumn{
 		{Name: "transactions", Type: datum.Int8},              // committed transactions that accessed a table, on all reachable nodes
 		{Name: "single_partition", Type: datum.Float8},        // share that used one partition, from 0 to 1; NULL without transactions

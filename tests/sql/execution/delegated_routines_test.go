@@ -104,7 +104,7 @@ func testRoutineThatComesBackSkipsNoID(t *testing.T) {
 	if len(notices) != 14 {
 		t.Errorf("got %d notices, want 14", len(notices))
 	}
-	s.want("SELECT value FROM ssmr.counters WHERE name = 'delegation_fallbacks'", "14")
+	s.want("SELECT sum(value) FROM ssmr.counters WHERE name = 'delegation_fallbacks'", "14")
 }
 
 func TestDelegatedRoutineLocksItsTables(t *testing.T) {
@@ -117,7 +117,7 @@ func testDelegatedRoutineLocksItsTables(t *testing.T) {
 	other := sessions[leader]
 	other.exec("SET lock_timeout = '2s'")
 	s.exec("BEGIN; SELECT sell(1)")
-	s.want("SELECT value FROM ssmr.counters WHERE name = 'statements_delegated'", "1")
+	s.want("SELECT sum(value) FROM ssmr.counters WHERE name = 'statements_delegated'", "1")
 	for _, sql := range []string{"ALTER TABLE shop ADD x int", "TRUNCATE sale", "ALTER SEQUENCE sale_id_seq RESTART", "UPDATE shop SET sales = 5 WHERE id = 1"} {
 		other.want(sql, "55P03")
 	}

@@ -90,6 +90,10 @@ func testGroupWork(t *testing.T) {
 		for _, delegation := range []string{"off", "always"} {
 			s := session{T: t, node: node}.another()
 			s.exec("SET ssmr.delegation = " + delegation)
+			sleeping := "1 1 0 1,3 1 0 2"
+			if delegation == "always" { // the delegate reads both rows before pg_sleep sends the statement back
+				sleeping = "1 2 0 1,3 2 0 2"
+			}
 			for _, test := range []struct {
 				sql  []string
 				want string
@@ -101,7 +105,7 @@ func testGroupWork(t *testing.T) {
 				{[]string{"SELECT sum(n) FROM acme.item"}, "acme 7 0 0"},
 				{[]string{"UPDATE line SET n = n + 1 WHERE account = 1 AND id = 2"}, "1 1 1 0"},
 				{[]string{"BEGIN", "UPDATE line SET n = n + 1 WHERE account = 1 AND id = 2", "ROLLBACK"}, "1 1 1 0"},
-				{[]string{"SELECT slow(3), pg_sleep(1) FROM account WHERE id = 1"}, "1 1 0 1,3 1 0 2"},
+				{[]string{"SELECT slow(3), pg_sleep(1) FROM account WHERE id = 1"}, sleeping},
 				{[]string{"BEGIN", "DECLARE c CURSOR FOR SELECT * FROM line WHERE account = 2", "FETCH c", "SELECT pg_sleep(5)", "COMMIT"}, "2 10 0 0"},
 			} {
 				if got := s.workDuring(test.sql...); got != test.want {
