@@ -82,7 +82,7 @@ func (r *Readings) run() {
 		current.cyclic = leadingToCycles(current.all)
 		close(current.done)
 
-		pause := time.Since(began) // a victim that yields can end its wait meanwhile, before the others confirm the cycle
+		pause := time.Since(began) // a victim that yields can end its wait before the others confirm the cycle
 		if len(current.cyclic) == 0 {
 			pause *= pauseFactor
 		}

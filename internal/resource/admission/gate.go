@@ -119,7 +119,7 @@ func (g *Gate) takeTurn(ctx context.Context, tenant Tenant) error {
 		return nil
 	case <-ctx.Done():
 	}
-	if !g.leave(tenant, turn) { // the turn has come meanwhile
+	if !g.leave(tenant, turn) { // the statement was admitted concurrently
 		g.passTurn()
 	}
 	return context.Cause(ctx)

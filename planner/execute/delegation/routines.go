@@ -7,7 +7,7 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 )
 
-// Calls is what a session tells the executor about a statement that runs routines. With the zero value, the statement stays on the
+// Calls describes the session of a statement that runs routines. With the zero value, the statement stays on the
 // session's node.
 type Calls struct {
 	// Portable means that the session has no cursor, temporary object or mode that the routines could notice.

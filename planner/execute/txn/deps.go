@@ -165,6 +165,6 @@ type Sequences interface {
 // TentativeSequences remembers the values that it allocates.
 type TentativeSequences interface {
 	Sequences
-	// Return makes the values available again, unless later ones have been allocated. Nobody must have seen them.
+	// Return makes the values available again, unless later ones have been allocated. The client must not have seen them.
 	Return(context.Context)
 }
