@@ -274,7 +274,7 @@ func TestJobProgress(t *testing.T) {
 	b.evaluate(`import('./activity.js').then(({activityView}) => {
 		const view = activityView(), none = {rows: []};
 		const job = {id: 12, database: 'd', waits_for: null, blocked_by: [], schema: null, table_name: null, partitions: null, partitions_done: null, pid: 7, phase: null, done: null, total: null, unit: null};
-		view.update({statements: none, sessions: none, waits: none, archive: {rows: [
+		view.update({statements: none, sessions: none, waits: none, short_queries: none, archive: {rows: [
 			{node: 'n2', restorable_from: 1773453600000, restorable_until: 1773480413000, lag: 125000, failures: 3, error: 'access denied'},
 		]}, jobs: {rows: [
 			{...job, job: 'BACKUP', name: 'b1', phase: 'copying rows', done: 500, total: 2000, unit: 'rows'},
