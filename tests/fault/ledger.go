@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/jackc/pgx/v5/pgconn"
 )
@@ -20,7 +21,8 @@ import (
 // transactions, even among those with an unknown outcome.
 type ledger struct {
 	ledgerFeatures
-	usedOutbox sync.Map // has the receipts of the transactions that have run outboxStatements
+	published  atomic.Bool // is set after the subscriber has created its publication
+	usedOutbox sync.Map    // has the receipts of the transactions that have run outboxStatements since then
 
 	mu           sync.Mutex           // guards the fields below
 	transactions []*ledgerTransaction // indexed by receipt

@@ -69,7 +69,9 @@ const outboxChanges = "IUDI"
 // writeReceipt inserts the receipt in an open transaction block.
 func (s *ledgerSession) writeReceipt() error {
 	if s.ledger.outbox {
-		s.ledger.usedOutbox.Store(s.receipt, true)
+		if s.ledger.published.Load() { // the stream has only the net effect of writes that precede the publication
+			s.ledger.usedOutbox.Store(s.receipt, true)
+		}
 		for _, sql := range outboxStatements {
 			if err := s.exec(statement(sql, s.receipt)); err != nil {
 				return err

@@ -103,6 +103,7 @@ func (s *subscriber) subscribe() error {
 	if err := conn.Exec(ctx, "CREATE PUBLICATION everything FOR ALL TABLES").Close(); err != nil {
 		return err
 	}
+	s.ledger.published.Store(true)
 	for { // a schema change can outdate the snapshot
 		if err := conn.Exec(ctx, beginRepeatableRead+" READ ONLY").Close(); err != nil {
 			return err
