@@ -14,9 +14,7 @@ func (s *Service) divideCaches(previous map[*replica]int) map[*replica]int {
 	if s.cfg.ObjectCacheBytes == 0 && s.cfg.ColumnCacheBytes == 0 {
 		return nil
 	}
-	s.mu.RLock()
-	replicas := slices.Collect(maps.Values(s.replicas))
-	s.mu.RUnlock()
+	replicas := s.localReplicas()
 	demands := make(map[*replica]int, len(replicas))
 	for _, r := range replicas {
 		demands[r] = steadyDemand(previous[r], r.machine.CacheDemand())

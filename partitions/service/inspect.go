@@ -2,8 +2,6 @@ package service
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/coordination/deadlock"
@@ -69,9 +67,7 @@ func (s *Service) Inspect(_ context.Context, p object.PartitionID, locks bool) (
 
 // LockWaits implements rpc.Service.
 func (s *Service) LockWaits(context.Context) (list []deadlock.Wait, _ error) {
-	s.mu.RLock()
-	replicas := slices.Collect(maps.Values(s.replicas))
-	s.mu.RUnlock()
+	replicas := s.localReplicas()
 	listed := make(map[*rowlocks.Table]bool) // the partitions of a Raft group share a table
 	for _, r := range replicas {
 		table, err := r.rowLocks()

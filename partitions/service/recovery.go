@@ -2,8 +2,6 @@ package service
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
@@ -88,9 +86,7 @@ func (c *Config) recoveryCheckInterval() time.Duration {
 // overdueTxns updates the observations of all partitions that this node leads, and returns the transactions that
 // are due for a check.
 func (s *Service) overdueTxns() []overdueTxn {
-	s.mu.RLock()
-	list := slices.Collect(maps.Values(s.replicas))
-	s.mu.RUnlock()
+	list := s.localReplicas()
 	var due []overdueTxn
 	for _, r := range list {
 		due = r.overdueTxns(due, s.cfg.Clock.Now())

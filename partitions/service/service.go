@@ -237,11 +237,16 @@ func (s *Service) Leader(p object.PartitionID) object.NodeID {
 	return r.group.Leader()
 }
 
+// localReplicas returns the replicas that this node has now, in no particular order.
+func (s *Service) localReplicas() []*replica {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Collect(maps.Values(s.replicas))
+}
+
 // Status returns the status of every local replica, sorted by partition.
 func (s *Service) Status() []rpc.Status {
-	s.mu.RLock()
-	list := slices.Collect(maps.Values(s.replicas))
-	s.mu.RUnlock()
+	list := s.localReplicas()
 	sort.Slice(list, func(i, j int) bool { return list[i].id < list[j].id })
 	all := make([]rpc.Status, len(list))
 	for i, r := range list {

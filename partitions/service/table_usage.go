@@ -1,8 +1,6 @@
 package service
 
 import (
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,9 +26,7 @@ type TableUsage struct {
 
 // TableUsage returns the usage of the tables in each local replica.
 func (s *Service) TableUsage() map[object.PartitionID]map[object.TableID]TableUsage {
-	s.mu.RLock()
-	list := slices.Collect(maps.Values(s.replicas))
-	s.mu.RUnlock()
+	list := s.localReplicas()
 	all := make(map[object.PartitionID]map[object.TableID]TableUsage, len(list))
 	for _, r := range list {
 		tables := r.tableLoad.rates()
