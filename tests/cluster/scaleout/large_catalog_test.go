@@ -5,6 +5,7 @@ package scaleout
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -110,7 +111,10 @@ func (c *largeCatalog) killAt(step, sql string) error {
 func onThreeAndSixNodes(t *testing.T, test func(*testing.T, *largeCatalog)) {
 	for _, nodes := range []int{3, 6} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			testcluster.Run(t, func(t *testing.T) { test(t, newLargeCatalog(t, nodes)) })
+			testcluster.Run(t, func(t *testing.T) {
+				defer debug.SetGCPercent(debug.SetGCPercent(100)) // the usual percentage would let this heap exceed 9 GB
+				test(t, newLargeCatalog(t, nodes))
+			})
 		})
 	}
 }
