@@ -93,12 +93,12 @@ func (r *statementRun) utility(ctx context.Context, u *plan.Utility) error {
 		tag, err = s.statements.Deallocate(st)
 	case *ast.Discard:
 		tag, err = s.discard(ctx, st.What)
-	case *ast.Vacuum: // ssmr has nothing to vacuum
+	case *ast.Vacuum:
 		if tag = "ANALYZE"; !st.Analyze {
 			tag, err = "VACUUM", s.tx.RejectInBlock("VACUUM")
 		}
 		if err == nil {
-			err = s.admin().SampleTables(ctx, st)
+			err = s.admin().Vacuum(ctx, st, s.settings.Derived.Execution)
 		}
 	case *ast.Reindex:
 		tag, err = "REINDEX", r.reindex(ctx, st)

@@ -356,14 +356,13 @@ const (
 	writeLayout   = 0x40 // Write.Layout follows
 	writeCounts   = 0x20 // Write.CountsFiltered
 	writeNoGrowth = 0x10
+	writeNoWait   = 0x08
 )
 
 func appendWrite(stop timeslice.Stopper, dst []byte, w *Write) []byte {
-	conflict := byte(w.Conflict)
-	if w.Home {
-		conflict |= writeHome
-	}
-	dst = append(dst, byte(w.Kind), conflict|flag(w.Layout != 0, writeLayout)|flag(w.CountsFiltered, writeCounts)|flag(w.NoGrowth, writeNoGrowth))
+	flags := flag(w.Home, writeHome) | flag(w.Layout != 0, writeLayout) | flag(w.CountsFiltered, writeCounts) |
+		flag(w.NoGrowth, writeNoGrowth) | flag(w.NoWait, writeNoWait)
+	dst = append(dst, byte(w.Kind), byte(w.Conflict)|flags)
 	if w.Layout != 0 {
 		dst = appendUint(dst, uint64(w.Layout))
 	}
@@ -384,9 +383,10 @@ func (r *reader) write() *Write {
 	targets, params := w.Targets, w.Context.Params
 	*w = Write{Kind: WriteKind(r.Byte())}
 	conflict := r.Byte()
-	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout|writeCounts|writeNoGrowth)), conflict&writeHome != 0
+	w.Conflict, w.Home = OnConflict(conflict&^(writeHome|writeLayout|writeCounts|writeNoGrowth|writeNoWait)), conflict&writeHome != 0
 	w.CountsFiltered = conflict&writeCounts != 0
 	w.NoGrowth = conflict&writeNoGrowth != 0
+	w.NoWait = conflict&writeNoWait != 0
 	if conflict&writeLayout != 0 {
 		w.Layout = object.PartitionID(r.Uvarint32())
 	}

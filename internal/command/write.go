@@ -65,6 +65,8 @@ type Write struct {
 	CountsFiltered bool
 	// NoGrowth makes the Write fail with GroupFull if it would create or enlarge a row.
 	NoGrowth bool
+	// NoWait makes the leader reject the Write with RowLocked, instead of waiting for a row lock.
+	NoWait bool
 }
 
 // Result is the response to a Write.

@@ -94,6 +94,9 @@ var DelegatedRoutines = Feature{14}
 // NodeCapacity records the load that a node can carry; see catalog.Weights.
 var NodeCapacity = Feature{14}
 
+// Claims lets a unique index have entries without rows; see catalog.Table.HasClaims. It also adds command.Write.NoWait.
+var Claims = Feature{14}
+
 // AllOf returns the Feature that stands for everything in a version that is known only at run time, such as a backup's.
 func AllOf(version int) Feature { return Feature{version} }
 

@@ -236,6 +236,7 @@ func (r *replica) acquireCommandLocks(ctx context.Context, resent bool, commands
 			return q, nil
 		case *command.Write:
 			rpc.AddWriteLocks(q, b)
+			noWait = b.NoWait
 		case *command.Prepare:
 			rpc.AddPrepareLocks(q, b)
 			noWait = b.Continues || b.Owner.IsZero() && len(b.Part.Writes) > 0 && len(q.Spans) > 0
@@ -301,9 +302,8 @@ func (r *replica) checkLeases(ctx context.Context, owner object.TransactionID) e
 // a split, that may become true of any move. A move within the Raft group delays splits until end is called.
 func (r *replica) beginMove(body command.Body) (leaving *command.Depart, end func()) {
 	b, ok := body.(*command.Depart)
-	if ok && b.To == 0 && len(b.Spans) == 0 {
+	if ok && b.To == 0 {
 		// A released ID may get its next location in any Raft group, and a transaction that inserts its row has locked it here.
-		// Placement groups are exempt, because the oracle also tries to release those that have rows and clients.
 		return b, func() {}
 	}
 	if !ok || b.To == 0 || b.CopyOnly {
@@ -327,7 +327,8 @@ func (r *replica) acquireMoveLocks(ctx context.Context, b *command.Depart, resen
 	}
 	q := &rowlocks.Request{Partition: r.id, TimesOut: true}
 	addMoveLocks(q, b)
-	if resent {
+	releasesGroups := b.To == 0 && len(b.Spans) > 0 // the oracle also tries that for placement groups that have rows and clients
+	if resent || releasesGroups {
 		table.SkipHeld(q)
 		return q, nil
 	}

@@ -17,7 +17,7 @@ func (e *Execution) awaitAdmission(ctx context.Context) error {
 		return nil
 	}
 	tenant := admission.Tenant{Database: uint32(st.Settings.Database)}
-	if isQueryOrDML(st.Plan) && slices.ContainsFunc(st.Plan.Tables, (*catalog.Table).Grouped) {
+	if st.Plan.IsQueryOrDML() && slices.ContainsFunc(st.Plan.Tables, (*catalog.Table).Grouped) {
 		if _, id := e.writer.Scanner.SolePartition(ctx); id != "" {
 			if t := st.Catalog().Tables.Get(id.Table()); t != nil {
 				tenant.Group = string(t.DirectoryID(id))

@@ -76,7 +76,7 @@ func (e *Execution) watchFirstAccess() bool {
 // redirectCaller returns a delegation.Redirect if this is the first access of a watched routine, and another node has its rows.
 func (e *Execution) redirectCaller(ctx context.Context) error {
 	st := e.st
-	if st.Tx == nil || st.Tx.FirstAccess == nil || isQueryOrDML(st.Plan) && !namesRows(st.Plan) && !writesRows(st.Plan) {
+	if st.Tx == nil || st.Tx.FirstAccess == nil || st.Plan.IsQueryOrDML() && !namesRows(st.Plan) && !writesRows(st.Plan) {
 		return nil
 	}
 	first := st.Tx.FirstAccess

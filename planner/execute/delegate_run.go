@@ -51,6 +51,7 @@ type incoming struct {
 	held      memory.Reservation // for the rows of reply
 	rowBytes  int64
 
+	claims     int  // the number of rounds in which the statement has written claims
 	usesOthers bool // the statement has used a partition other than the request's
 	collected  bool // the reply has the work of the statement
 	committed  bool
@@ -111,7 +112,7 @@ func (x *Executor) RunDelegated(ctx context.Context, request *delegation.Request
 	if err != nil && !in.committed {
 		in.reply.Result = command.Result{Err: pgerror.As(err)}
 	}
-	expectedRounds := int(request.RoundTrips)
+	expectedRounds := int(request.RoundTrips) + in.claims
 	if p != nil && readsDividedTable(p) {
 		expectedRounds += dividedTableRounds
 	}
@@ -210,7 +211,6 @@ func (in *incoming) execute(ctx context.Context, p *plan.Plan, params []datum.Da
 	e.init(ctx, p, params, &in.settings, tx)
 	defer e.Close()
 	e.st.Serials = slices.Clone(in.request.Serials)
-	e.st.Reserved = in.request.Reserved
 	e.st.Locality().NoteID(e.startCatalog, in.request.Locality)
 	in.beginRecording(e.st)
 	in.settings.SequenceRun.Begin(e.st.Stats)
@@ -256,6 +256,7 @@ func (in *incoming) addWork(stats *routing.Stats) {
 	in.reply.Partitions = max(in.reply.Partitions, uint32(partitions))
 	in.reply.Rounds += uint32(rounds)
 	in.reply.RowsRead += stats.RowsRead()
+	in.claims += stats.ClaimRounds()
 	in.usesOthers = in.usesOthers || stats.UsedOtherThan(in.request.Partition)
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -55,7 +54,6 @@ type outgoing struct {
 	needsLeader, commits bool
 	prefersLeader        bool          // the statement takes a snapshot of several partitions, which their leaders serve
 	timeout              time.Duration // if positive, the statement runs on this node after this time
-	meanwhile            func()        // if not nil, it runs while the request is in flight
 }
 
 // rowLimitTimeout is how long a delegate may compute a query whose client has asked for only the first rows. A delegate replies
@@ -112,11 +110,6 @@ func (x *Executor) send(ctx context.Context, out *outgoing) (reply *delegation.R
 	}
 	rule.Delegation.Record()
 	message := delegation.AppendRequest(make([]byte, 0, 1024), &out.Request)
-	if out.meanwhile != nil {
-		var running sync.WaitGroup
-		running.Go(out.meanwhile)
-		defer running.Wait()
-	}
 	if out.needsLeader {
 		message, err = x.deps.Delegations.Run(call, out.node, out.Partition, owner, out.commits, message)
 	} else {
@@ -159,7 +152,7 @@ func mayWrite(p *plan.Plan) bool { return writesRows(p) || p.Routines.MayWrite()
 
 // canRunElsewhere reports whether a statement, which may belong to a routine, needs nothing of its session's node.
 func canRunElsewhere(p *plan.Plan) bool {
-	return isQueryOrDML(p) && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(p.ExecutedPlan().Root) &&
+	return p.IsQueryOrDML() && p.Copy == nil && p.Procedure == nil && !writesReferenceTable(p.ExecutedPlan().Root) &&
 		!writesSubtables(p.ExecutedPlan()) && !p.PrunedBySession
 }
 
@@ -224,7 +217,7 @@ func (e *Execution) readsOwnWrites() bool {
 func (e *Execution) planDelegation(ctx context.Context) *outgoing {
 	st, p := e.st, e.st.Plan.ExecutedPlan()
 	always := st.Settings.Delegation == delegation.Always
-	if !e.x.mayDelegate(st.Settings, st.Tx) || st.Tx != nil && !st.Tx.OfClient() && !e.lendsOwnTxn || !canDelegate(st.Plan, st.Settings) ||
+	if !e.x.mayDelegate(st.Settings, st.Tx) || st.Tx != nil && !st.Tx.OfClient() || !canDelegate(st.Plan, st.Settings) ||
 		st.Tx == nil && st.Settings.MaxStaleness != 0 && !mayWrite(p) || !always && !e.needsSeveralRounds() {
 		return nil
 	}
@@ -281,11 +274,6 @@ func (e *Execution) delegate(ctx context.Context) (done bool, err error) {
 			return err != nil, err
 		}
 		out.Serials = e.st.Serials
-		if tx := e.st.Tx; tx.BelowSerializable() || tx == nil && e.st.Settings.Isolation == txn.ReadCommitted {
-			if entries := e.writer.Scanner.EntriesOutside(n, out.Partition); len(entries) > 0 {
-				return e.delegateWithEntries(ctx, out, entries)
-			}
-		}
 	}
 	reply, err := e.x.send(ctx, out)
 	if reply == nil {

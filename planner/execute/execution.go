@@ -35,7 +35,6 @@ type Execution struct {
 	incoming       *incoming // nil unless the statement belongs to a session of another node
 	caller         *incoming // nil unless a routine of such a statement runs this one
 	ranAlone       bool      // see RanAloneElsewhere
-	lendsOwnTxn    bool      // the statement may be delegated although it has begun its own transaction
 	failedRemotely bool      // the error comes from a delegate, which has completed it for the client
 }
 

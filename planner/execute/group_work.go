@@ -24,7 +24,7 @@ func (e *Execution) startMeter() {
 	anyTable := func(test func(*catalog.Table) bool) bool {
 		return slices.ContainsFunc(p.Tables, test) || slices.ContainsFunc(p.Watched, test) // rows are routed to the latter
 	}
-	if isQueryOrDML(p) && !st.Settings.Internal && !st.Settings.Untracked && anyTable((*catalog.Table).Grouped) {
+	if p.IsQueryOrDML() && !st.Settings.Internal && !st.Settings.Untracked && anyTable((*catalog.Table).Grouped) {
 		st.Meter = traffic.NewMeter(e.x.deps.Clock, st.Settings.Metered)
 	}
 	if st.Meter != nil && anyTable(e.x.limiter.Limits) {

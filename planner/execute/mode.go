@@ -75,9 +75,6 @@ func chooseMode(p *plan.Plan, s situation) mode {
 // DependsOnIsolation reports whether stmt.Settings.Isolation affects a statement.
 func DependsOnIsolation(p *plan.Plan) bool {
 	root := p.ExecutedPlan().Root
-	if n, inserts := root.(*plan.Insert); inserts && n.Source == nil && n.Table.Grouped() { // see delegateWithEntries
-		return true
-	}
 	return p.ReadsAndWrites() || upsertsQuery(root) || mayReturnNewXmin(p)
 }
 
@@ -118,12 +115,3 @@ func writesReferenceTable(root plan.Root) bool {
 // mayReturnNewXmin reports whether a statement needs a transaction to choose the revision of its writes. A single command
 // would not do: the leader may evaluate it before it has a log index, and the commands of a log entry share a revision.
 func mayReturnNewXmin(p *plan.Plan) bool { return p.ReadsXmin && p.Columns != nil && writesRows(p) }
-
-// isQueryOrDML reports whether a statement, or the one that it explains, only reads and writes rows.
-func isQueryOrDML(p *plan.Plan) bool {
-	switch p.ExecutedPlan().Root.(type) {
-	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
-		return true
-	}
-	return false
-}

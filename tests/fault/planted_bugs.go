@@ -22,6 +22,7 @@ var plantedBugs = []plantedBug{
 	{planted.SilentCascade, "triggers", "none", nil},
 	{planted.MissingPrepare, "bank,append", "none", nil},
 	{planted.UnlockedCopy, "reference", "none", nil},
+	{planted.StolenClaim, "handles", "none", []string{"-raft-groups", "4"}},
 	{planted.NoDedup, "register,counter", "kill,pause,netsplit", nil},
 	{planted.PhantomReplica, "register,bank", "none", []string{"-nodes", "1", "-raft-groups", "1", "-scale", "nodes=3"}},
 	{planted.LostRewrite, "counter,bank", "none", []string{"-scale", "partitions=12"}},

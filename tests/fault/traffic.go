@@ -151,6 +151,7 @@ var trafficKinds = []trafficKind{
 	{"rwregister", "transactions that read and write single values; the dependency graph has no cycle", func() traffic { return newValues() }, true},
 	{"monotonic", "INSERT of the maximum value plus one; values are unique and increase in real time", func() traffic { return newMonotonic() }, true},
 	{"constraints", "unique constraints and foreign keys on rows in placement groups; every read satisfies them", func() traffic { return newConstraints() }, true},
+	{"handles", "tenants insert and delete the same unique keys; no key has two rows, and no free key is rejected", func() traffic { return newHandles() }, true},
 	{"rooms", "UPDATE and upsert move rows between placement groups; each row is in one, and each change is applied once", func() traffic { return newRooms() }, true},
 	{"friends", "transfers within teams, which the policy colocate moves together; each team's sum is constant", func() traffic { return newFriends() }, true},
 	{"followers", "inserts, re-parenting and cascading deletes of rows that follow their parents; no orphan, no duplicate, each row with its parent", func() traffic { return newFollowingTraffic() }, true},

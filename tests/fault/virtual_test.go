@@ -133,6 +133,12 @@ func TestPlacement(t *testing.T) {
 		"-clients", "3", "-failure", "kill,oracle,netsplit", "-moves", "-policies")
 }
 
+// TestClaims lets tenants compete for unique keys while nodes fail, locks are lost, tenants move and partitions are added.
+func TestClaims(t *testing.T) {
+	holdVirtually(t, "-raft-groups", "4", "-scale", "partitions=8", "-traffic", "handles", "-clients", "6",
+		"-failure", "kill,pause,netsplit", "-moves", "-policies")
+}
+
 // TestReadCommitted checks that no READ COMMITTED transaction fails with 40001 when no faults are injected, even
 // while tables are altered and rows move between Raft groups.
 func TestReadCommitted(t *testing.T) {

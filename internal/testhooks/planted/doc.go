@@ -29,6 +29,8 @@ const (
 	// Duplicate lets a transaction create an object even though a concurrent transaction has created it first. This
 	// can violate a unique index.
 	Duplicate Bug = "duplicate"
+	// StolenClaim treats a claim as dead while its row is still being inserted.
+	StolenClaim Bug = "stolen-claim"
 	// RestartedCommit restarts the statement COMMIT if a deferred check was interrupted. The transaction has been rolled
 	// back by then, so the second attempt succeeds.
 	RestartedCommit Bug = "restarted-commit"

@@ -91,6 +91,9 @@ func (c *tableCheck) run(ctx context.Context) error {
 		return err
 	}
 	for _, n := range c.global {
+		if n.HasClaims() { // a claim needs no row
+			continue
+		}
 		columns := make([]int, len(n.EntryTable.Columns))
 		for i := range columns {
 			columns[i] = i

@@ -22,6 +22,10 @@ import (
 type Writer interface {
 	// WriteEntries creates or deletes index entries. ids is sorted. values has the entries to create.
 	WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error
+	// WriteClaims tries to create index entries outside the transaction, without waiting. It returns those that are durable.
+	WriteClaims(ctx context.Context, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) []object.ID
+	// LockWait returns the wait policy for the keys of new rows.
+	LockWait() command.LockWaitPolicy
 	// FireEarlyTriggers fires the AFTER triggers that precede the foreign keys of the latest writes. referenced is true if a key
 	// references one of their tables.
 	FireEarlyTriggers(ctx context.Context, referenced bool) error

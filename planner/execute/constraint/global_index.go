@@ -65,7 +65,9 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 	}
 	var gone []removedIndexEntry
 	var entering []RowChange // the rows of made, if canWait is true
+	var claims []object.ID   // the keys of made that can be written before the commit
 	made := make(map[object.ID][]datum.Datum)
+	left := make(map[object.ID]bool) // the entries of deleted rows that stay as claims
 	for i, c := range changes {
 		if err := interrupt.Poll(ctx, i); err != nil {
 			return err
@@ -81,7 +83,9 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 		if old == id && slices.EqualFunc(before, values, datum.Equal) {
 			continue
 		}
-		if old != "" {
+		if old != "" && c.New == nil && ce.leavesClaim(n, old, before) {
+			left[old] = true
+		} else if old != "" {
 			gone = append(gone, removedIndexEntry{old, before})
 		}
 		if id == "" || x.IsIn(catalog.DeleteOnly) {
@@ -92,13 +96,19 @@ func (ce *Enforcer) maintainEntries(ctx context.Context, t *catalog.Table, x *ca
 		}
 		if made[id] = values; canWait {
 			entering = append(entering, RowChange{New: c.New})
+		} else if c.Old == nil && ce.makesClaim(n, id, values) {
+			claims = append(claims, id)
 		}
 		ce.scanner.RememberGroup(n, id, values)
 	}
+	ce.forgetEntries(left)
 	if err := ce.deleteEntries(ctx, n, gone); err != nil {
 		return err
 	}
-	err = ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(made)), made)
+	for _, id := range ce.writer.WriteClaims(ctx, n, claims, made) {
+		delete(made, id)
+	}
+	err = ce.CreateEntries(ctx, n, made)
 	if canWait && IsUniqueViolation(err) {
 		return ce.enqueue(ctx, &ce.blocked, pending{&Set{Table: t, Indexes: []*catalog.Index{x}}, entering})
 	} else if err != nil {
@@ -145,6 +155,11 @@ func (ce *Enforcer) readEntryOwners(ctx context.Context, n *globalindex.Index, i
 	return ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), ids, mode)
 }
 
+// CreateEntries creates index entries for rows that the caller writes by other means. It fails on a unique violation.
+func (ce *Enforcer) CreateEntries(ctx context.Context, n *globalindex.Index, values map[object.ID][]datum.Datum) error {
+	return ce.writeEntries(ctx, command.Create, n, slices.Collect(maps.Keys(values)), values)
+}
+
 // writeEntries creates or deletes index entries. If an entry to be created exists, it waits for the transaction
 // that is writing its row, and fails if the entry remains.
 func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
@@ -158,6 +173,12 @@ func (ce *Enforcer) writeEntries(ctx context.Context, kind command.WriteKind, n 
 		err := ce.writer.WriteEntries(ctx, kind, n, ids, values)
 		if !IsUniqueViolation(err) {
 			return err
+		}
+		if n.HasClaims() {
+			if err := ce.clearClaims(ctx, n, ids, values, locked); err != nil {
+				return err
+			}
+			continue
 		}
 		existing, failure := ce.scanner.ReadByIDs(ctx, n.EntryTable, n.RowColumns(), ids, 0)
 		i := slices.IndexFunc(ids, func(id object.ID) bool { return existing[id] != nil })
@@ -222,7 +243,7 @@ func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x 
 	for i, c := range rows {
 		switch have := existing[ids[i]]; {
 		case ids[i] == "":
-		case have == nil:
+		case have == nil || n.HasClaims(): // writeEntries checks the row of a claim
 			existing[ids[i]] = values[i]
 			missing = append(missing, c)
 		case !n.SameRow(have, values[i]):

@@ -258,7 +258,7 @@ func (b *constraintBuilder) checkParents(ctx context.Context, dx *executor, p *s
 	// Other transactions do not enforce an uncommitted key, so a transaction must lock the parents or their table.
 	if len(wanted) > 0 && !p.PlacedByParent() && (dx.Tx == nil || dx.Tx.OwnedTable(p.Table.ID) != nil) {
 		var err error
-		if found, err = dx.svc.deps.Scans.Existing(ctx, dx.Stats, dx.Tx, p.LookupTable, wanted); err != nil && dx.Tx != nil {
+		if found, err = dx.scanner.ExistingParents(ctx, p, wanted); err != nil && dx.Tx != nil {
 			return err
 		} // outside a transaction, the next check waits for a schema change of the parent
 	}

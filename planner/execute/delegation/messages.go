@@ -80,7 +80,7 @@ type Request struct {
 	RoundTrips uint32             // so far, including this request
 	Sampled    bool               // asks for Reply.Accesses
 	Serials    []Serials
-	// Reserved lists the index entries that the sender locks in the meantime. It discards the reply unless all are absent.
+	// Reserved is ignored. Release 0.2.0 lists index entries in other partitions here, and gets its statement back.
 	Reserved []object.ID
 	Txn      *TxnState    // nil if the statement runs outside the session's transaction
 	Snapshot *PinnedState // of Partition; nil unless the session's transaction has a snapshot

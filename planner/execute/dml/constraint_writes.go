@@ -23,12 +23,7 @@ import (
 // constraintWrites implements constraint.Writer.
 type constraintWrites struct{ wr *Writer }
 
-func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) (err error) {
-	if kind == command.Create && len(cw.wr.Reserved) > 0 {
-		if ids, err = cw.wr.createReserved(ctx, n.EntryTable, ids, values); err != nil || len(ids) == 0 {
-			return err
-		}
-	}
+func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteKind, n *globalindex.Index, ids []object.ID, values map[object.ID][]datum.Datum) error {
 	w := &writeOperation{}
 	if err := w.prepare(ctx, cw.wr, n.EntryTable, kind, &plan.PushdownExpr{}, ids); err != nil {
 		return err
@@ -44,6 +39,8 @@ func (cw constraintWrites) WriteEntries(ctx context.Context, kind command.WriteK
 	}
 	return w.run(ctx)
 }
+
+func (cw constraintWrites) LockWait() command.LockWaitPolicy { return cw.wr.lockWait }
 
 // indexEntryPlacer assigns locations to new index entries that belong to placement groups. Usually the group got its
 // location when the indexed row was placed. If the group has no committed rows, it may have lost that location

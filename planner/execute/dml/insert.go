@@ -199,7 +199,7 @@ func (in *insertExecution) write(ctx context.Context, c *constraint.Set) error {
 	if err := in.create(ctx, c); err != nil {
 		return err
 	}
-	if len(in.newRows) == 1 && len(in.wr.Reserved) == 0 { // no later row or key is locked
+	if len(in.newRows) == 1 { // no later row or key is locked
 		in.wr.lockWait = command.LockWaits
 	}
 	if err := in.finish(ctx, in.wr, c, nil); err != nil {

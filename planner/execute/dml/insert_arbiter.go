@@ -13,6 +13,7 @@ import (
 	"github.com/ssmr/ssmr/planner/execute/constraint"
 	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/interrupt"
+	"github.com/ssmr/ssmr/planner/execute/txn/locking"
 	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
@@ -157,6 +158,9 @@ func (in *insertExecution) lockNewKeys(ctx context.Context, c *constraint.Set, r
 // confirmEntries returns errRetryPass if one of the existing entries no longer belongs to the same row.
 func (a *conflictArbiter) confirmEntries(ctx context.Context, wr *Writer) error {
 	now, err := wr.Scanner.ReadByIDs(ctx, a.EntryTable, a.RowColumns(), slices.Collect(maps.Keys(a.existing)), 0)
+	if err == nil {
+		now, err = wr.Scanner.LiveEntries(ctx, a.Index, now)
+	}
 	if err == nil && !maps.EqualFunc(a.existing, now, a.SameRow) {
 		return errRetryPass
 	}
@@ -176,11 +180,15 @@ func (a *conflictArbiter) lockAbsentEntries(ctx context.Context, in *insertExecu
 			ids = append(ids, a.ids[i])
 		}
 	}
-	switch created, err := in.wr.Scanner.LockAndRead(ctx, a.EntryTable, nil, ids, command.Create.WriteLock(), in.wr.lockWait); {
+	locked, err := in.wr.Scanner.LockAndRead(ctx, a.EntryTable, a.RowColumns(), ids, command.Create.WriteLock(), in.wr.lockWait)
+	if err != nil {
+		return err
+	}
+	switch created, err := in.wr.Scanner.CheckEntries(ctx, a.Index, locked, command.LockFails); {
+	case len(created) > 0 || locking.WouldWait(err): // the next pass waits without holding the entry
+		return errRetryPass
 	case err != nil:
 		return err
-	case len(created) > 0:
-		return errRetryPass
 	case a.Def.Building && len(ids) > 0:
 		return a.searchRows(ctx, in.wr, in.newRows)
 	}
@@ -222,12 +230,27 @@ func (in *insertExecution) arbiters(ctx context.Context, c *constraint.Set) (lis
 		if in.joinsParentsLater() && localUUIDColumn(in.wr.Catalog(), in.n, x) >= 0 { // the keys are new, and not final yet
 			ids = nil
 		}
-		if a.existing, err = in.wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, in.wr.lockWait); err != nil {
+		if err := a.findEntries(ctx, in.wr, ids); err != nil {
 			return nil, err
 		}
 		list = append(list, a)
 	}
 	return list, nil
+}
+
+// findEntries sets a.existing. It waits for the writers of the entries, and for those of the rows whose claims are not live yet.
+func (a *conflictArbiter) findEntries(ctx context.Context, wr *Writer, ids []object.ID) error {
+	found, err := wr.Scanner.CheckKeys(ctx, a.EntryTable, a.RowColumns(), ids, wr.lockWait)
+	if err != nil {
+		return err
+	}
+	if a.existing, err = wr.Scanner.LiveEntries(ctx, a.Index, found); err != nil || len(a.existing) == len(found) {
+		return err
+	}
+	maps.DeleteFunc(found, func(id object.ID, _ []datum.Datum) bool { return a.existing[id] != nil })
+	committed, err := wr.Scanner.CheckEntries(ctx, a.Index, found, wr.lockWait)
+	maps.Copy(a.existing, committed)
+	return err
 }
 
 // placeEarly assigns locations to the rows or their placement groups, because an object without a location cannot be locked.

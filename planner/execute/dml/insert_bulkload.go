@@ -362,6 +362,9 @@ func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spille
 	if len(taken) == 0 {
 		return nil
 	}
+	if n := l.loads[i].Index; n != nil && n.HasClaims() {
+		return replaceClaims(ctx, wr, n, taken)
+	}
 	w := &writeOperation{}
 	if err := w.prepare(ctx, wr, t, command.Create, &plan.PushdownExpr{}, ids); err != nil {
 		return err
@@ -374,4 +377,16 @@ func (l *bulkLoader) createConflicting(ctx context.Context, i int, rows []spille
 		return l.duplicate(i, &taken[first])
 	}
 	return err
+}
+
+// replaceClaims creates entries whose keys may have claims.
+func replaceClaims(ctx context.Context, wr *Writer, n *globalindex.Index, entries []spilled.Row) error {
+	values := make(map[object.ID][]datum.Datum, len(entries))
+	for _, entry := range entries {
+		values[entry.ID] = make([]datum.Datum, len(n.EntryTable.Columns))
+		if err := datum.DecodeRow(entry.Row, values[entry.ID], nil, nil); err != nil {
+			return err
+		}
+	}
+	return wr.Constraints.CreateEntries(ctx, n, values)
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/ssmr/ssmr/internal/catalog"
-	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/sql/datum"
 	"github.com/ssmr/ssmr/planner/execute/delegation"
@@ -59,36 +57,4 @@ func (wr *Writer) keySkipper(n *plan.Insert, column int, p object.PartitionID) f
 		tries--
 		return err == nil && tries > 0 && snap.Home(entries, entry).Partition != p && sequence.MaySkip(v, &t.Columns[column])
 	}
-}
-
-// createReserved buffers those of the new index entries that the session's node has reserved, and returns the others.
-func (wr *Writer) createReserved(ctx context.Context, t *catalog.Table, ids []object.ID, values map[object.ID][]datum.Datum) (others []object.ID, _ error) {
-	var reserved []object.ID
-	for _, id := range ids {
-		if slices.Contains(wr.Reserved, id) && wr.Tx.ReadWriteSet().Object(id) == nil {
-			reserved = append(reserved, id)
-		} else {
-			others = append(others, id)
-		}
-	}
-	if len(reserved) == 0 {
-		return others, nil
-	}
-	w := &writeOperation{}
-	if err := w.prepare(ctx, wr, t, command.Create, &plan.PushdownExpr{}, reserved); err != nil {
-		return nil, err
-	}
-	if err := w.place(ctx); err != nil {
-		return nil, err
-	}
-	if err := wr.Tx.Buffer.TrackTable(t); err != nil {
-		return nil, err
-	}
-	for i := range w.Items {
-		it := &w.Items[i]
-		it.Row = datum.AppendRow(nil, values[it.ID])
-		wr.Tx.ReadWriteSet().Create(it.ID, it.Place(), it.Row)
-	}
-	w.record()
-	return others, wr.Tx.Memory.Charge(ctx)
 }

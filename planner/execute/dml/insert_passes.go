@@ -10,7 +10,6 @@ import (
 	"github.com/ssmr/ssmr/internal/command"
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/planner/execute/constraint"
-	"github.com/ssmr/ssmr/planner/execute/delegation"
 	"github.com/ssmr/ssmr/planner/execute/operator"
 	"github.com/ssmr/ssmr/planner/execute/projection"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
@@ -42,9 +41,6 @@ func (in *insertExecution) writeInPasses(ctx context.Context, c *constraint.Set)
 	waits := len(rows) == 1 && in.n.Conflict == command.ConflictUpdates // any other pass needs more reads if it may wait
 	if _, err := in.tryPass(ctx, c, insertPass{rows: rows, waits: waits, whole: true}); !errors.Is(err, errRetryPass) {
 		return err
-	}
-	if len(in.wr.Reserved) > 0 { // the holder of the lock may be waiting for a reserved entry
-		return delegation.ErrUnsuitable
 	}
 	return in.wr.Tx.WithSavepoint(func() error { return in.writeInSmallerPasses(ctx, c, rows) })
 }

@@ -40,6 +40,8 @@ type Service struct {
 
 	regroupedRows atomic.Int64 // rows of following tables that statements have moved to another placement group
 	localKeys     localKeyCounters
+	claimsWritten atomic.Int64
+	claimsRemoved atomic.Int64 // by Vacuum
 }
 
 // NewService returns a service that sends its requests through router.
@@ -49,7 +51,11 @@ func NewService(cfg Config, router *routing.Router, deps Dependencies) *Service 
 
 // Counters returns the service's counters since it was created.
 func (svc *Service) Counters() []status.Counter {
-	return append(svc.localKeys.list(), status.Counter{Name: "rows_regrouped", Value: svc.regroupedRows.Load()})
+	return append(svc.localKeys.list(),
+		status.Counter{Name: "rows_regrouped", Value: svc.regroupedRows.Load()},
+		status.Counter{Name: "claims_written", Value: svc.claimsWritten.Load()},
+		status.Counter{Name: "claims_removed", Value: svc.claimsRemoved.Load()},
+	)
 }
 
 // Open starts a statement. The caller must close it.

@@ -53,6 +53,9 @@ func Any(t *catalog.Table) bool {
 	return false
 }
 
+// HasClaims returns catalog.Table.HasClaims.
+func (n *Index) HasClaims() bool { return n.Table.HasClaims(n.Def) }
+
 // Entry returns the id and values of a row's index entry. The id is empty if the row has no entry, because it is
 // outside a partial index or because a key is NULL and NULLs are distinct. For an exclusion constraint, the id is that
 // of the row's guard.

@@ -275,12 +275,13 @@ func (s *Stats) RecordHomeOnly(home object.PartitionID) {
 // roundCounter counts an execution's rounds of requests, the partitions that they address and the rows that they
 // examine. It is cheap enough to be always on.
 type roundCounter struct {
-	scanned atomic.Int64
-	rounds  atomic.Int32
-	widest  atomic.Int32  // largest number of partitions in one round
-	seen    atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
-	first   atomic.Uint32 // the first addressed partition
-	several atomic.Bool   // another one was addressed too
+	scanned     atomic.Int64
+	rounds      atomic.Int32
+	widest      atomic.Int32  // largest number of partitions in one round
+	seen        atomic.Uint64 // bitmap of the addressed partitions, by id modulo 64
+	first       atomic.Uint32 // the first addressed partition
+	several     atomic.Bool   // another one was addressed too
+	claimRounds atomic.Int32
 }
 
 // round records a round that addresses the given number of partitions.
@@ -304,6 +305,12 @@ func (s *Stats) PartitionsAndRounds() (partitions, rounds int64) {
 	c := &s.counter
 	return max(int64(bits.OnesCount64(c.seen.Load())), int64(c.widest.Load())), int64(c.rounds.Load())
 }
+
+// RecordClaims records a round of claims. Their partitions do not count as used, because they take no part in the commit.
+func (s *Stats) RecordClaims() { s.counter.claimRounds.Add(1) }
+
+// ClaimRounds returns the number of calls of RecordClaims.
+func (s *Stats) ClaimRounds() int { return int(s.counter.claimRounds.Load()) }
 
 // RowsRead returns the number of rows that the statement has examined so far.
 func (s *Stats) RowsRead() int64 { return s.counter.scanned.Load() }

@@ -165,7 +165,7 @@ type entryReader func(ids []object.ID) (map[object.ID][]datum.Datum, error)
 // storage key of the parent row. read must use the statement's snapshot, if there is one.
 func (sc *Scanner) ReadParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID, read objectReader) (map[object.ID][]datum.Datum, error) {
 	if !p.PlacedByParent() {
-		return read(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
+		return sc.readLiveParents(ctx, p, ids, read)
 	}
 	stored := p.stored()
 	found, _, err := sc.findBareParents(ctx, sc.Snapshot, p, ids, func(ids []object.ID) (map[object.ID][]datum.Datum, error) {

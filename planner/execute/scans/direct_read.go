@@ -97,7 +97,7 @@ func (r *directRead) record(sc *Scanner, program *plan.PushdownExpr) {
 	}
 }
 
-// readOneDirectly is readUnderLocks for one object. The error may be command.ErrDeclined.
+// readOneDirectly is LockAndRead for one object. The error may be command.ErrDeclined.
 func (sc *Scanner) readOneDirectly(ctx context.Context, t *catalog.Table, columns []int, id object.ID, mode command.RowLockMode) (map[object.ID][]datum.Datum, error) {
 	columns = slices.Concat(t.PrimaryKey, columns)
 	r := newDirectRead()

@@ -133,6 +133,9 @@ func (l idLookup) confirmed(rows rowsByKey) {
 
 // probe reads the guessed rows of the keys, and returns those that exist.
 func (l idLookup) probe(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
+	if l.sc.Tx.Snapshot() != nil && l.sc.Tx.Wrote(l.table) { // the snapshot may have a deleted row whose key the transaction has taken
+		keys = slices.DeleteFunc(slices.Clone(keys), l.sc.isOwnWrite)
+	}
 	rows, err := l.guess(ctx, keys)
 	if err == nil {
 		err = l.keepExisting(ctx, rows, read)
@@ -185,7 +188,7 @@ func (l idLookup) readIndex(ctx context.Context, keys []object.ID, read objectRe
 	return rows, nil
 }
 
-// find returns the rows of the keys that exist. read must come from consistentReader.
+// find returns the rows of the keys that exist, and possibly absent rows that claims name. read must come from consistentReader.
 func (l idLookup) find(ctx context.Context, keys []object.ID, read objectReader) (rowsByKey, error) {
 	rows, err := l.probe(ctx, keys, read)
 	if err != nil {

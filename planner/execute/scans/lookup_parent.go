@@ -113,7 +113,9 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 				return "", err
 			}
 		}
-		rows, err = l.find(ctx, keys, read)
+		if rows, err = l.find(ctx, keys, read); err == nil && p.Key.Orphans { // the claim of a deleted parent names the wrong group
+			err = l.keepExisting(ctx, rows, read)
+		}
 		// A row without its parent is in the default placement group, unless a running statement has just deleted that parent.
 		if len(rows) == 0 && err == nil && a.ColocatedKey == 0 && !sc.Tx.Wrote(l.table) {
 			return defaultGroupID(l.table)

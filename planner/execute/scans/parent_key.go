@@ -185,11 +185,10 @@ func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, 
 	if len(ids) > 0 && sc.hasCurrentCopies(p.LookupTable) {
 		return sc.lockParentCopies(ctx, p.LookupTable, ids)
 	}
-	var rowColumns []int
-	if p.Table.Grouped() {
-		rowColumns = p.StorageKeyColumns()
+	if p.Table.Grouped() { // a DELETE leaves a claim alone, so only the lock on its row protects the key
+		return sc.readLiveParents(ctx, p, ids, sc.shareKeys)
 	}
-	return sc.shareKeys(ctx, p.LookupTable, rowColumns, ids)
+	return sc.shareKeys(ctx, p.LookupTable, nil, ids)
 }
 
 // lockIndexedParents locks the rows of unique index entries FOR KEY SHARE. The locks on the entries protect the foreign key.

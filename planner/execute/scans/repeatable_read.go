@@ -214,7 +214,7 @@ func (sc *Scanner) rereadInSnapshot(ctx context.Context, t *catalog.Table, ids [
 // lockVisibleParents is LockParentObjects for REPEATABLE READ. A parent counts only if it is in the snapshot, and it must
 // still exist. As for FOR KEY SHARE, its unique keys and its placement group must be unchanged.
 func (sc *Scanner) lockVisibleParents(ctx context.Context, p *ParentKeyResolver, ids []object.ID) (map[object.ID][]datum.Datum, error) {
-	visible, err := sc.readInTxnSnapshot(ctx, p.LookupTable, p.StorageKeyColumns(), ids)
+	visible, err := sc.readLiveParents(ctx, p, ids, sc.readInTxnSnapshot)
 	if err != nil {
 		return nil, err
 	}

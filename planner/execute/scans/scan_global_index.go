@@ -139,7 +139,7 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
-	return plan.ResolvedKeys{IDs: ids}, nil
+	return plan.ResolvedKeys{IDs: slices.Compact(ids)}, nil // several claims may name one row, which the filter checks
 }
 
 // entryLock returns the mode in which a lookup without a snapshot locks the entries of a unique index. READ COMMITTED would

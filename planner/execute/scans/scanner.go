@@ -292,11 +292,6 @@ func (sc *Scanner) LockAndRead(ctx context.Context, t *catalog.Table, columns []
 	if len(ids) > 0 && mode != 0 && mode != command.ForUniqueCheck {
 		sc.Tx.Locks.RelyOn(&plan.Lock{Implied: true}) // READ COMMITTED does not validate reads, so it relies on the locks
 	}
-	return sc.readUnderLocks(ctx, t, columns, ids, mode, wait)
-}
-
-// readUnderLocks is like LockAndRead, but the transaction survives the loss of the locks.
-func (sc *Scanner) readUnderLocks(ctx context.Context, t *catalog.Table, columns []int, ids []object.ID, mode command.RowLockMode, wait command.LockWaitPolicy) (map[object.ID][]datum.Datum, error) {
 	if len(ids) == 0 {
 		return map[object.ID][]datum.Datum{}, nil
 	}

@@ -2,19 +2,13 @@ package stmt
 
 import (
 	"github.com/ssmr/ssmr/planner/execute/recording"
-	"github.com/ssmr/ssmr/planner/plans/plan"
 )
 
 // BeginRecording starts recording the statement if it reads or writes rows and its transaction is sampled or traced.
 func (st *Statement) BeginRecording() {
 	p := st.Plan.ExecutedPlan()
-	switch p.Root.(type) {
-	case *plan.Query, *plan.Insert, *plan.Modify, *plan.ModifyRows:
-	default:
-		return
-	}
 	usesRows := len(p.Tables) > 0 || st.Settings.Calls.Redirect != nil // a delegate reports the accesses of the routines
-	if !usesRows || st.Settings.Untracked || st.Settings.Unsampled {
+	if !p.IsQueryOrDML() || !usesRows || st.Settings.Untracked || st.Settings.Unsampled {
 		return
 	}
 	var record *recording.Transaction

@@ -66,8 +66,6 @@ type Statement struct {
 	Affected int64         // the row count for the command tag
 	// Serials holds sequence values that were allocated before the statement started. A delegate has no others.
 	Serials []delegation.Serials
-	// Reserved is delegation.Request.Reserved on a delegate, and otherwise nil.
-	Reserved []object.ID
 
 	txns         *txn.Manager
 	rand         func() uint64

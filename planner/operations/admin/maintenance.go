@@ -12,23 +12,34 @@ import (
 	"github.com/ssmr/ssmr/internal/sql/expr"
 	"github.com/ssmr/ssmr/internal/sql/pgerror"
 	"github.com/ssmr/ssmr/planner/execute/routing"
+	"github.com/ssmr/ssmr/planner/execute/stmt"
 	"github.com/ssmr/ssmr/planner/semantics/define/tables"
 	"github.com/ssmr/ssmr/planner/session/sessionenv"
 	"github.com/ssmr/ssmr/planner/syntax/ast"
 )
 
-// SampleTables samples the tables named by ANALYZE or VACUUM, or all tables of the database if none are named. All
-// nodes receive the resulting statistics.
-func (s *Statements) SampleTables(ctx context.Context, v *ast.Vacuum) error {
+// Vacuum executes VACUUM or ANALYZE on the named tables, or on all tables of the database if none are named. All nodes receive the
+// resulting statistics.
+func (s *Statements) Vacuum(ctx context.Context, v *ast.Vacuum, settings *stmt.Settings) error {
 	tables, err := s.tablesToAnalyze(v)
+	if err != nil {
+		return err
+	}
+	if !v.Analyze {
+		err = s.eachTable(ctx, tables, func(t *catalog.Table) error { return s.Executor.DML().Vacuum(ctx, t, settings) })
+	}
 	if err != nil || !v.Sample {
 		return err
 	}
 	if err := s.Sizes.Refresh(ctx, tables); err != nil {
 		return err
 	}
+	return s.eachTable(ctx, tables, func(t *catalog.Table) error { return s.Executor.Statistics().Refresh(ctx, t, false) })
+}
+
+func (s *Statements) eachTable(ctx context.Context, tables []*catalog.Table, process func(*catalog.Table) error) error {
 	for _, t := range tables {
-		if err := s.analyzeTable(ctx, t); err != nil {
+		if err := s.withLatest(ctx, t, process); err != nil {
 			return err
 		}
 	}
@@ -95,10 +106,10 @@ func (s *Statements) mayAnalyze(snap *catalog.Snapshot, t *catalog.Table) bool {
 	return s.Identity.Actor().Owns(snap.Entry(t.OID, catalog.TableClass))
 }
 
-// analyzeTable samples a table. If the table's descriptor is out of date, it retries with the latest one.
-func (s *Statements) analyzeTable(ctx context.Context, t *catalog.Table) error {
+// withLatest calls process. If the table's descriptor is out of date, it retries with the latest one.
+func (s *Statements) withLatest(ctx context.Context, t *catalog.Table, process func(*catalog.Table) error) error {
 	for range 3 {
-		err := s.Executor.Statistics().Refresh(ctx, t, false)
+		err := process(t)
 		if !errors.Is(err, routing.ErrReplan) {
 			return err
 		}

@@ -17,6 +17,7 @@ func builtinKinds(d *Dependencies) []Kind {
 		{Name: "parent check", List: (&parentChecker{Dependencies: d}).list, Interval: 10 * time.Second, Periodic: true},
 		{Name: "colocation check", List: (&colocationChecker{Dependencies: d}).list, Interval: 5 * time.Second, Periodic: true},
 		{Name: "conversion", List: (&definitionConverter{Dependencies: d}).list, Interval: 5 * time.Second, Periodic: true},
+		{Name: "vacuum", List: d.vacuums, Interval: 30 * time.Second, Periodic: true},
 		{Name: "analyze", List: d.analyses, Interval: 30 * time.Second, Periodic: true},
 	}
 	if d.Rewrites == nil {

@@ -14,6 +14,15 @@ func (p *Plan) ExecutedPlan() *Plan {
 	return p
 }
 
+// IsQueryOrDML reports whether a statement, or the one that it explains, only reads and writes rows.
+func (p *Plan) IsQueryOrDML() bool {
+	switch p.ExecutedPlan().Root.(type) {
+	case *Query, *Insert, *Modify, *ModifyRows:
+		return true
+	}
+	return false
+}
+
 // FirstScan returns the first Scan at or below a stage, or false if the stage reads no table.
 func FirstScan(s Stage) (*Scan, bool) {
 	for s != nil {

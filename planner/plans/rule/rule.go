@@ -121,6 +121,7 @@ const (
 	RowHint         // the row of a unique key is guessed
 	UnpinnedReads   // a few keys are read without a snapshot, and validated afterwards
 	AtomicCreate    // an INSERT places and creates its rows in one step
+	Claim           // an index entry in another Raft group takes no part in the commit
 	Delegation      // a statement runs on the node that has its rows
 
 	// The plan cache.
@@ -227,6 +228,7 @@ var names = [count]string{
 	RowHint:                "RowHint",
 	UnpinnedReads:          "UnpinnedReads",
 	AtomicCreate:           "AtomicCreate",
+	Claim:                  "Claim",
 	Delegation:             "Delegation",
 	CachePlan:              "CachePlan",
 	SharePlan:              "SharePlan",

@@ -4,7 +4,7 @@ package settings
 // change them. The node overrides those that depend on its configuration.
 var serverSettings = []Setting{
 	{Name: "archive_mode", kind: enumSetting, Boot: "off", options: []string{"always", "on", "off"}, Description: "Shows that no log is archived."},
-	{Name: "autovacuum", kind: boolSetting, Boot: "off", Description: "Shows that nothing is vacuumed: the store compacts itself."},
+	{Name: "autovacuum", kind: boolSetting, Boot: "off", Description: "Shows that deleted rows need no vacuum: the store compacts itself."},
 	{Name: "data_checksums", kind: boolSetting, Boot: "on", Description: "Shows that blocks on disk have checksums."},
 	{Name: "data_directory_mode", Boot: "0700", Description: "Shows the permissions of the data directory."},
 	{Name: "fsync", kind: boolSetting, Boot: "on", Description: "Shows that the log is forced to disk."},

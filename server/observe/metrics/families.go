@@ -104,6 +104,8 @@ var sections = []struct {
 		{"ssmr_transaction_spills_total", counter, "", "Times that a transaction of this node moved its buffered writes to temporary files.", fromCounter("transaction_spills")},
 		{"ssmr_bulk_commits_total", counter, "", "Commits of this node that sent writes from temporary files.", fromCounter("bulk_commits")},
 		{"ssmr_change_list_bytes_total", counter, "", "Bytes that the commits of this node have added to their rows, to list each change of a published table for streams.", fromCounter("change_list_bytes")},
+		{"ssmr_claims_written_total", counter, "", "Unique index entries that were written before their rows, to avoid two-phase commit.", fromCounter("claims_written")},
+		{"ssmr_claims_removed_total", counter, "", "Unique index entries without a row that a vacuum has removed.", fromCounter("claims_removed")},
 		{"ssmr_lock_escalations_total", counter, "", "Times that a transaction of this node had too many row locks, and replaced them by range locks.", fromCounter("lock_escalations")},
 		{"ssmr_statements_delegated_total", counter, "", "Statements of this node's sessions that ran on the node with their rows.", fromCounter("statements_delegated")},
 		{"ssmr_statements_queued_total", counter, "", "Statements that waited for admission, because this node's processors were overloaded.", fromCounter("statements_queued")},

@@ -35,9 +35,9 @@ func testGeneratedUUIDsStayInOnePartition(t *testing.T) {
 	s.checkTables()
 }
 
-func TestReservedKeysStayUnique(t *testing.T) { testcluster.Run(t, testReservedKeysStayUnique) }
+func TestDelegatedKeysStayUnique(t *testing.T) { testcluster.Run(t, testDelegatedKeysStayUnique) }
 
-func testReservedKeysStayUnique(t *testing.T) {
+func testDelegatedKeysStayUnique(t *testing.T) {
 	s := startNode(t, harness.Hash, "--raft-groups", "4")
 	other, observer := s.another(), s.another()
 	s.exec(`CREATE TABLE org (id int PRIMARY KEY) WITH ('placement.group' = 'id');

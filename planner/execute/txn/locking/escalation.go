@@ -19,6 +19,15 @@ import (
 // maxSeparateSavepoints is the number of innermost savepoints whose locks get ranges of their own.
 const maxSeparateSavepoints = 8
 
+// maxClaimedRows limits the inserted rows whose locks Escalate keeps, because they may guard claims.
+const maxClaimedRows = 1024
+
+// CanGuardClaim reports whether a row that the transaction has written in partition p stays locked until the write is committed or
+// rolled back.
+func (l *Rows) CanGuardClaim(p object.PartitionID, row object.ID) bool {
+	return len(l.order) <= maxClaimedRows && !l.objects[row].inserted && l.HoldsIn(p, row, command.Create.WriteLock())
+}
+
 // escalationState is the part of Rows that only Escalate changes.
 type escalationState struct {
 	lastRange uint64 // the number in the latest range's name
@@ -75,7 +84,8 @@ func (l *Rows) Escalate(ctx context.Context) error {
 func (l *Rows) classify() map[lockClass][]orderedLock {
 	savepoints := slices.Compact(slices.Clone(l.savepoints))
 	savepoints = savepoints[max(0, len(savepoints)-maxSeparateSavepoints):]
-	classes, passed := make(map[lockClass][]orderedLock), 0
+	classes := make(map[lockClass][]orderedLock)
+	passed, guards := 0, 0
 	for _, lock := range l.order {
 		for passed < len(savepoints) && savepoints[passed] <= lock.mark {
 			passed++
@@ -84,10 +94,20 @@ func (l *Rows) classify() map[lockClass][]orderedLock {
 		if !held.inserted && l.state.Set.Creates(lock.id) { // only LockSpilled could take the lock again
 			continue
 		}
+		// No lock is ever placed before an existing one. A row that passed CanGuardClaim is therefore among the first.
+		if held.inserted && guards < maxClaimedRows && l.hasClaims(lock.id.Table()) {
+			guards++
+			continue
+		}
 		class := lockClass{rowlocks.TableOf(lock.id), held.mode, passed, held.inserted}
 		classes[class] = append(classes[class], lock)
 	}
 	return classes
+}
+
+func (l *Rows) hasClaims(table object.TableID) bool {
+	t := l.state.Set.Table(table)
+	return t != nil && t.HasAnyClaims()
 }
 
 // escalateClass replaces or releases locks. After an error, all rows that the transaction has not inserted are still locked.

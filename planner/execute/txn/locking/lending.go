@@ -55,7 +55,6 @@ func (l *Rows) Adopt(state *delegation.TxnState) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The state lacks the grants of the entries that were reserved while the statement ran.
 	maps.DeleteFunc(l.grants, func(p object.PartitionID, _ command.LockGrant) bool { return !l.hasIn(p) })
 	for _, g := range state.Grants {
 		l.grants[g.Partition] = g.Grant
