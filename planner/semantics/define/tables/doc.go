@@ -10,11 +10,13 @@
 //
 // # Adding an action of ALTER TABLE
 //
-// Add its case to Alterer.applyAction, or to Alterer.alterColumn if it changes one column. These functions have a default for other
-// actions, so check that it suits yours:
+// Declare its node in package ast, and parse it in dialect's parser.alterAction. Add its case to Alterer.applyAction, or to
+// Alterer.alterColumn if it changes one column. Set Alterer.Changed, or the statement does nothing. Classify the node in
+// tests/sql/pgcompare/code_classes_test.go. These functions have a default for other actions, so check that it suits yours:
 //
 //	actionPass                    the order of the actions of one statement
 //	Alterer.repeats               whether the subtables get the action too
+//	maySkipParent                 whether they get it even if their parent does not change
 //	Alterer.checkKeepsSubtables   whether ONLY is allowed
 //	Alterer.checkKeepsInherited   whether a subtable may differ from its parent
 //	alterTarget                   whether views accept the action

@@ -32,6 +32,9 @@ type Recursion struct {
 // FinishWithSubtables is like finish, but also changes the subtables at all levels. Those of a divided table always get a new
 // version, because a plan may read them without reading that table.
 func (a *Alterer) FinishWithSubtables(ctx context.Context, r Recursion) error {
+	if !r.only && slices.ContainsFunc(r.actions, maySkipParent) && len(a.Binder.Config.Catalog.Subtables(a.Base)) > 0 {
+		a.Changed = true
+	}
 	if err := a.Finish(ctx); err != nil || a.Plan.NoOp {
 		return err
 	}
@@ -58,6 +61,17 @@ func (a *Alterer) FinishWithSubtables(ctx context.Context, r Recursion) error {
 		}
 	}
 	return nil
+}
+
+// maySkipParent reports whether an action may change a subtable although its parent is already in the requested state.
+func maySkipParent(action ast.AlterAction) bool {
+	switch x := action.(type) {
+	case *ast.AlterColumn:
+		return x.Change == ast.SetNotNull || x.Change == ast.DropNotNull
+	case *ast.SetTriggers:
+		return true
+	}
+	return false
 }
 
 // followParent applies the change of the parent table. It returns the work for the next level of subtables.

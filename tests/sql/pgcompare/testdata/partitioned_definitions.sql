@@ -180,3 +180,20 @@ DROP TABLE ev, ev_c, extra, log, owner CASCADE;
 DROP FUNCTION note;
 DROP FUNCTION note_rows;
 DROP FUNCTION shift;
+
+-- An action reaches the subtables although their parent is already in the requested state.
+CREATE TABLE strict_parent (a int NOT NULL, b int);
+CREATE TABLE lax_child () INHERITS (strict_parent);
+ALTER TABLE lax_child ALTER a DROP NOT NULL, ALTER b SET NOT NULL;
+ALTER TABLE strict_parent ALTER a SET NOT NULL;
+ALTER TABLE strict_parent ALTER b DROP NOT NULL;
+INSERT INTO lax_child VALUES (NULL, 1);
+INSERT INTO lax_child VALUES (1, NULL);
+DROP TABLE lax_child, strict_parent;
+CREATE TABLE watched (a int) PARTITION BY LIST (a);
+CREATE TABLE watched_all PARTITION OF watched DEFAULT;
+CREATE TRIGGER same BEFORE UPDATE ON watched FOR EACH ROW EXECUTE FUNCTION suppress_redundant_updates_trigger();
+ALTER TABLE watched_all DISABLE TRIGGER same;
+ALTER TABLE watched ENABLE TRIGGER same;
+SELECT tgrelid::regclass::text, tgenabled FROM pg_trigger WHERE tgname = 'same' ORDER BY 1;
+DROP TABLE watched;
