@@ -22,8 +22,10 @@
 //
 // # Adding a rule
 //
-// Name the rule in package rule, and write it in the lowest layer that has the facts which it needs. It returns a new query or
-// expression and leaves its argument unchanged, because a query may be planned again. Its comment says when it is valid. Call a
-// rewrite of a whole query from search.Query. Add a golden plan to testdata, which "go test -rewrite" fills in, and a statement that
-// makes the rule fire to tests/sql/pgcompare/testdata/rules.
+// Name the rule in package rule, and write it in the first package of the list that has the facts which it needs. Guard it with
+// Rules.Apply, after its other conditions. It returns a new query or expression and leaves its argument unchanged, because a query may
+// be planned again. Its comment says when it is valid. Call a rewrite of a whole query from search.Query.
+//
+// Add a golden plan to testdata, which "go test -rewrite" fills in; "plan disable=(Name)" shows it without the rule. Add a statement
+// that makes the rule fire to tests/sql/pgcompare/testdata/rules/shapes.sql.
 package optimize
