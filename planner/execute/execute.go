@@ -14,6 +14,7 @@ import (
 	"github.com/ssmr/ssmr/internal/testhooks/inject"
 	"github.com/ssmr/ssmr/planner/execute/ddl"
 	"github.com/ssmr/ssmr/planner/execute/dml"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/move"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/scans"
@@ -130,6 +131,9 @@ func New(cfg Config, deps Dependencies) (*Executor, error) {
 		KeyChangeAge: deps.KeyChangeAge, Sampler: deps.Sampler, Trace: deps.Trace,
 		Throttle: deps.Throttle, TableSizes: x.TableSizes, Relocate: func(ids []object.ID) { x.moves.Relocate(ids) },
 		CountChanges: x.statistics.CountChanges,
+		RemoveClaim: func(ctx context.Context, n *globalindex.Index, id object.ID) (bool, error) {
+			return x.dml.RemoveClaim(ctx, n, id)
+		},
 	})
 	x.scans = scans.NewService(scans.Config{
 		Parallelism: cfg.Parallelism, ChunkBytes: cfg.ChunkBytes, LookUpRows: cfg.LookUpRows,

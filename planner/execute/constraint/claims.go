@@ -54,9 +54,12 @@ func (ce *Enforcer) forgetEntries(left map[object.ID]bool) {
 }
 
 // makesClaim is leavesClaim for an inserted row. The transaction's snapshot would lack the claim, and its earlier reads would conflict
-// with it.
+// with it. If the transaction has replaced a committed row, others would take the claim for dead.
 func (ce *Enforcer) makesClaim(n *globalindex.Index, id object.ID, values []datum.Datum) bool {
 	set := ce.Tx.ReadWriteSet()
+	if row, err := n.RowOf(values); err != nil || !set.Creates(row) {
+		return false
+	}
 	ofEntries := func(r *rwset.TrackedRange) bool { return r.Table == n.EntryTable.ID }
 	hasRead := ce.Tx.ValidatesReads() && (set.Object(id) != nil || slices.ContainsFunc(set.Ranges(), ofEntries))
 	return !hasRead && ce.Tx.Isolation() != txn.RepeatableRead && ce.leavesClaim(n, id, values)
@@ -93,7 +96,7 @@ func (ce *Enforcer) clearClaims(ctx context.Context, n *globalindex.Index, ids [
 // lockClaims locks entries, and returns those that exist and those that are live. It does not wait for their rows. If that is the
 // error, it still returns the existing entries.
 //
-// The entry is locked before its row is checked. If the row is then neither locked nor has the key, the claim is dead for good:
+// The entry is locked before its row is checked. If the row then exists with another key, or is absent and unlocked, the claim is dead for good:
 // its author can no longer commit, and any later writer of the key must replace the entry, and thus wait for this lock.
 func (ce *Enforcer) lockClaims(ctx context.Context, n *globalindex.Index, ids []object.ID, wait command.LockWaitPolicy) (claims, live scans.Entries, err error) {
 	if claims, err = ce.scanner.LockAndRead(ctx, n.EntryTable, n.RowColumns(), ids, command.Create.WriteLock(), wait); err != nil {
@@ -107,13 +110,13 @@ func (ce *Enforcer) lockClaims(ctx context.Context, n *globalindex.Index, ids []
 	return claims, live, err
 }
 
-// DeleteDeadClaims deletes those of the given entries that are not live, and returns their number. It fails with an error for
-// which locking.WouldWait is true if another transaction is writing one of the entries or rows.
-func (ce *Enforcer) DeleteDeadClaims(ctx context.Context, n *globalindex.Index, ids []object.ID) (int, error) {
-	claims, live, err := ce.lockClaims(ctx, n, ids, command.LockFails)
+// DeleteDeadClaims deletes those of the given entries that are not live, and counts both kinds. It fails with an error for which
+// locking.WouldWait is true if another transaction is writing one of the rows.
+func (ce *Enforcer) DeleteDeadClaims(ctx context.Context, n *globalindex.Index, ids []object.ID) (dead, live int, _ error) {
+	claims, kept, err := ce.lockClaims(ctx, n, ids, ce.writer.LockWait())
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
-	dead := slices.DeleteFunc(slices.Collect(maps.Keys(claims)), func(id object.ID) bool { return live[id] != nil })
-	return len(dead), ce.writeEntries(ctx, command.Delete, n, dead, nil)
+	ids = slices.DeleteFunc(slices.Collect(maps.Keys(claims)), func(id object.ID) bool { return kept[id] != nil })
+	return len(ids), len(kept), ce.writeEntries(ctx, command.Delete, n, ids, nil)
 }

@@ -243,7 +243,7 @@ func (ce *Enforcer) RowsWithoutEntries(ctx context.Context, t *catalog.Table, x 
 	for i, c := range rows {
 		switch have := existing[ids[i]]; {
 		case ids[i] == "":
-		case have == nil || n.HasClaims(): // writeEntries checks the row of a claim
+		case have == nil || n.HasClaims() && !x.Building: // writeEntries checks the row of a claim
 			existing[ids[i]] = values[i]
 			missing = append(missing, c)
 		case !n.SameRow(have, values[i]):

@@ -3,6 +3,7 @@ package dml
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/ssmr/ssmr/internal/catalog"
 	"github.com/ssmr/ssmr/internal/command"
@@ -72,7 +73,7 @@ func (svc *Service) Vacuum(ctx context.Context, t *catalog.Table, settings *stmt
 	wr := svc.Open(ctx, stmt.Spec{Plan: &plan.Plan{Tables: []*catalog.Table{t}, ReadOnly: true}, Settings: settings})
 	defer wr.Close()
 	for i := range t.Indexes {
-		if !t.HasClaims(&t.Indexes[i]) {
+		if !t.HasClaims(&t.Indexes[i]) || t.Indexes[i].Building {
 			continue
 		}
 		n, err := globalindex.New(t, &t.Indexes[i])
@@ -91,7 +92,7 @@ func (svc *Service) removeClaims(ctx context.Context, n *globalindex.Index, ids 
 	if len(ids) == 0 {
 		return nil
 	}
-	switch err := svc.tryRemoveClaims(ctx, n, ids, settings); {
+	switch _, err := svc.tryRemoveClaims(ctx, n, ids, settings, command.LockFails); {
 	case !locking.WouldWait(err) && !routing.IsSerializationFailure(err):
 		return err
 	case len(ids) == 1:
@@ -103,21 +104,32 @@ func (svc *Service) removeClaims(ctx context.Context, n *globalindex.Index, ids 
 	return svc.removeClaims(ctx, n, ids[len(ids)/2:], settings)
 }
 
-func (svc *Service) tryRemoveClaims(ctx context.Context, n *globalindex.Index, ids []object.ID, settings *stmt.Settings) error {
+// removalTimeout limits the wait for an entry that the failed attempt of a commit is still releasing.
+const removalTimeout = time.Second
+
+// RemoveClaim implements txn.Dependencies.RemoveClaim.
+func (svc *Service) RemoveClaim(ctx context.Context, n *globalindex.Index, id object.ID) (live bool, _ error) {
+	settings := &stmt.Settings{Database: n.Table.Database, LockTimeout: removalTimeout + 4*svc.deps.Txns.RoundTrip()}
+	remaining, err := svc.tryRemoveClaims(ctx, n, []object.ID{id}, settings, command.LockWaits)
+	return remaining > 0, err
+}
+
+// tryRemoveClaims deletes the dead claims among ids in one transaction, and returns the number of live ones. wait applies to the entries.
+func (svc *Service) tryRemoveClaims(ctx context.Context, n *globalindex.Index, ids []object.ID, settings *stmt.Settings, wait command.LockWaitPolicy) (live int, _ error) {
 	tx := svc.deps.Txns.Begin(txn.Options{Isolation: txn.ReadCommitted, Memory: settings.Memory, Database: settings.Database, LosesDeadlocks: true})
 	defer tx.Rollback()
 	if err := tx.BeginStatement(ctx, &plan.Plan{}, settings.LockTimeout); err != nil {
-		return err
+		return 0, err
 	}
 	wr := svc.Open(ctx, stmt.Spec{Plan: &plan.Plan{Tables: []*catalog.Table{n.Table}}, Settings: settings, Tx: tx})
 	defer wr.Close()
-	wr.lockWait = command.LockFails
-	removed, err := wr.Constraints.DeleteDeadClaims(ctx, n, ids)
+	wr.lockWait = wait
+	dead, live, err := wr.Constraints.DeleteDeadClaims(ctx, n, ids)
 	if err == nil {
 		err = tx.Commit(ctx)
 	}
 	if err == nil {
-		svc.claimsRemoved.Add(int64(removed))
+		svc.claimsRemoved.Add(int64(dead))
 	}
-	return err
+	return live, err
 }

@@ -41,7 +41,7 @@ type Service struct {
 	regroupedRows atomic.Int64 // rows of following tables that statements have moved to another placement group
 	localKeys     localKeyCounters
 	claimsWritten atomic.Int64
-	claimsRemoved atomic.Int64 // by Vacuum
+	claimsRemoved atomic.Int64
 }
 
 // NewService returns a service that sends its requests through router.

@@ -177,6 +177,9 @@ func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, 
 	if plan.UsesGroupHints(p.Table, p.Index) {
 		return idLookup{sc, p.Table, p.Index}.lockParents(ctx, ids)
 	}
+	if p.Table.HasClaims(p.Index) {
+		return sc.lockClaimedParents(ctx, p, ids)
+	}
 	if len(ids) > 0 && p.Index != nil {
 		if err := sc.lockIndexedParents(ctx, p, ids); err != nil {
 			return nil, err
@@ -185,10 +188,11 @@ func (sc *Scanner) lockLatestParents(ctx context.Context, p *ParentKeyResolver, 
 	if len(ids) > 0 && sc.hasCurrentCopies(p.LookupTable) {
 		return sc.lockParentCopies(ctx, p.LookupTable, ids)
 	}
-	if p.Table.Grouped() { // a DELETE leaves a claim alone, so only the lock on its row protects the key
-		return sc.readLiveParents(ctx, p, ids, sc.shareKeys)
+	var rowColumns []int
+	if p.Table.Grouped() {
+		rowColumns = p.StorageKeyColumns()
 	}
-	return sc.shareKeys(ctx, p.LookupTable, nil, ids)
+	return sc.shareKeys(ctx, p.LookupTable, rowColumns, ids)
 }
 
 // lockIndexedParents locks the rows of unique index entries FOR KEY SHARE. The locks on the entries protect the foreign key.

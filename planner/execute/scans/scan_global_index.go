@@ -123,6 +123,9 @@ func (sc *Scanner) objectsBy(a *plan.Access, locks bool) (plan.ResolvedKeys, err
 	default:
 		existing, err = sc.ReadByIDs(ctx, entries, n.RowColumns(), named.IDs, sc.entryLock(locks))
 	}
+	if err == nil && locks {
+		existing, err = sc.entriesToLock(ctx, a, n, existing)
+	}
 	if err != nil {
 		return plan.ResolvedKeys{}, err
 	}

@@ -105,7 +105,7 @@ func (buf *Buffer) errVoteConflict(c *command.Conflict) error {
 	if buf.state.Serializable || !set.Creates(c.ID) || !set.Spilled(c.ID.Table()) {
 		return buf.FailWithConflict(c)
 	}
-	return buf.state.Fail(buf.errStreamConflict(set.Table(c.ID.Table()), new(set.Object(c.ID).Effect(command.Target{ID: c.ID}, true))))
+	return buf.errStreamConflict(set.Table(c.ID.Table()), new(set.Object(c.ID).Effect(command.Target{ID: c.ID}, true)))
 }
 
 // errStreamConflict returns the error for a spilled write whose object another transaction has changed. New objects are not locked,
@@ -115,16 +115,24 @@ func (buf *Buffer) errStreamConflict(objects *catalog.Table, e *command.Effect) 
 	if e.Revision != 0 || e.Kind != command.EffectPut || table == nil {
 		return buf.FailWithConflict(&command.Conflict{ID: e.ID, Table: objects.ID})
 	}
-	if buf.upserts.has(objects.ID) {
-		return buf.state.Fail(errUpsertOvertaken(table))
-	}
 	var n *globalindex.Index
 	if i := slices.IndexFunc(table.Indexes, func(x catalog.Index) bool { return x.Entries == objects.ID }); i >= 0 {
 		if n, err = globalindex.New(table, &table.Indexes[i]); err != nil {
 			return err
 		}
 	}
-	err = errDuplicate(objects, n, e.Row, nil)
+	if err = buf.errTaken(table, objects, n, e); n != nil && n.HasClaims() {
+		return &claimConflict{index: n, id: e.ID, ifLive: err}
+	}
+	return buf.state.Fail(err)
+}
+
+// errTaken returns the error for a new object that another transaction has created first.
+func (buf *Buffer) errTaken(table, objects *catalog.Table, n *globalindex.Index, e *command.Effect) error {
+	if buf.upserts.has(objects.ID) {
+		return errUpsertOvertaken(table)
+	}
+	err := errDuplicate(objects, n, e.Row, nil)
 	if failed := pgerror.As(err); failed != nil {
 		failed.Schema = buf.catalogs.Visible().SchemaName(table.Schema)
 		if !MayRead(buf.actor, table, ShownColumns(table, failed)) {

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -201,14 +202,11 @@ func (c *committer) commitRows(ctx context.Context) error {
 		}
 		// An error ends the commit. Unlike a rejection, it may leave the outcome unknown, and another round would then
 		// conflict with this transaction's own writes.
-		if failed != nil {
-			return failed
+		done := false
+		if err = cmp.Or(failed, err); err == nil {
+			done, err = p.processVotes(ctx, whole.Parts, votes)
 		}
-		if err != nil {
-			return err
-		}
-		done, err := p.processVotes(ctx, whole.Parts, votes)
-		if err != nil {
+		if err := c.resolveClaim(ctx, err); err != nil {
 			return err
 		}
 		if done {

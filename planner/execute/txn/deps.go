@@ -10,6 +10,7 @@ import (
 	"github.com/ssmr/ssmr/internal/object"
 	"github.com/ssmr/ssmr/internal/observe/workload"
 	"github.com/ssmr/ssmr/internal/resource/throttle"
+	"github.com/ssmr/ssmr/planner/execute/globalindex"
 	"github.com/ssmr/ssmr/planner/execute/routing"
 	"github.com/ssmr/ssmr/planner/execute/tablelocks"
 	"github.com/ssmr/ssmr/planner/execute/txn/locking"
@@ -35,6 +36,8 @@ type Dependencies struct {
 	TableSizes      TableSizes
 	// Relocate receives the updated objects of a commit whose placement policy must be asked again.
 	Relocate func([]object.ID)
+	// RemoveClaim deletes a claim in a transaction of its own, unless it is live. It fails instead of waiting for the claim's row.
+	RemoveClaim func(ctx context.Context, n *globalindex.Index, id object.ID) (live bool, _ error)
 	// CountChanges receives the number of rows that were inserted, updated or deleted in a table, after their commit.
 	CountChanges func(table object.OID, rows int64)
 }

@@ -44,6 +44,6 @@ func (u *upserts) has(table object.TableID) bool { return slices.Contains(u.tabl
 
 func errUpsertOvertaken(t *catalog.Table) error {
 	return pgerror.New(pgerror.SerializationFailure, "could not serialize access due to a concurrent insert into table %q", t.Name).
-		WithDetail("Another transaction has committed a key that this large transaction has inserted. The transaction did not take effect.").
+		WithDetail("Another transaction has taken a key that this large transaction has inserted. The transaction did not take effect.").
 		WithHint(txnstate.RetryHint)
 }

@@ -35,7 +35,8 @@ func (d *Dependencies) vacuums(ctx context.Context) (list []Job, _ error) {
 		t := snap.Tables.Get(id)
 		size, known := sizes[id]
 		limit := size.Objects + size.Objects/vacuumRatio + vacuumSlack
-		if !known || !slices.ContainsFunc(t.Indexes, func(x catalog.Index) bool { return t.HasClaims(&x) && sizes[x.Entries].Objects > limit }) {
+		isDue := func(x catalog.Index) bool { return t.HasClaims(&x) && !x.Building && sizes[x.Entries].Objects > limit }
+		if !known || !slices.ContainsFunc(t.Indexes, isDue) {
 			continue
 		}
 		j := tableJob(snap, t, t.OID, "VACUUM", t.Name)
