@@ -223,9 +223,11 @@ func (d *CatalogTxn) change(ctx context.Context, m *state.SchemaRequest) (*state
 			return nil, answer.Request.Err
 		}
 		want, changed := d.requiredClaims(now, next)
-		short := to.OID > d.end.OID || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
-		if short || len(want.Tables)+len(want.Names) > 0 || d.predatesPlacementGroups(next, changed) {
+		if to.OID > d.end.OID { // otherwise the transaction keeps its range
 			want.OIDs = uint32(to.OID-s.from.OID) + spareOIDs*d.spareFactor()
+		}
+		short := want.OIDs > 0 || to.Clock+uint64(d.changes+len(changed)) > d.end.Clock
+		if short || len(want.Tables)+len(want.Names) > 0 || d.predatesPlacementGroups(next, changed) {
 			want.Versions = to.Clock - s.from.Clock + uint64(d.changes+len(changed)) + spareVersions*uint64(d.spareFactor())
 			if err := d.claim(ctx, want); err != nil {
 				return nil, err
@@ -379,8 +381,12 @@ func (d *CatalogTxn) sendClaim(ctx context.Context, want state.ClaimRequest) err
 	for _, n := range want.Names {
 		d.names[n] = true
 	}
-	d.next = *reply.Reserved
-	d.end = state.IDCounters{OID: d.next.OID + object.OID(want.OIDs), Clock: d.next.Clock + want.Versions}
+	d.next.Clock = reply.Reserved.Clock
+	d.end.Clock = d.next.Clock + want.Versions
+	if want.OIDs > 0 || want.First {
+		d.next.OID = reply.Reserved.OID
+		d.end.OID = d.next.OID + object.OID(want.OIDs)
+	}
 	return nil
 }
 

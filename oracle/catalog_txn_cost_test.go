@@ -61,3 +61,25 @@ func testNewSchemaNeedsFewClaims(t *testing.T) {
 		t.Errorf("a schema with 100 tables needed %d claims, want at most 6", claims)
 	}
 }
+
+// Every partition must drop each OID that an orphaned transaction has claimed.
+func TestClaimsOfTablesKeepTheOIDs(t *testing.T) { bubble.Test(t, testClaimsOfTablesKeepTheOIDs) }
+
+func testClaimsOfTablesKeepTheOIDs(t *testing.T) {
+	o := startOracle(t)
+	var tables []*catalog.Table
+	for i := range 100 {
+		tables = append(tables, o.createTable(fmt.Sprint("t", i), true))
+	}
+	d := o.newCatalogTxn(1)
+	for _, table := range tables {
+		change := alter(table)
+		change.Table.Name = table.Name
+		if _, err := d.AlterTable(o.ctx(), change); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if claimed := o.createTable("next", true).OID - tables[len(tables)-1].OID; claimed > 2*spareOIDs {
+		t.Errorf("changing 100 tables has claimed %d OIDs, want at most %d", claimed, 2*spareOIDs)
+	}
+}
