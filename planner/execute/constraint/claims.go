@@ -39,7 +39,8 @@ func (ce *Enforcer) leavesClaim(n *globalindex.Index, id object.ID, values []dat
 		return false
 	}
 	// The partitions of one Raft group commit in one log entry, but a delegate commits in only one partition.
-	return (ofRow.RaftGroup != ofEntry.RaftGroup || ce.Settings.IsDelegated()) && ce.Settings.Rules.Apply(rule.Claim)
+	savesWork := ofRow.RaftGroup != ofEntry.RaftGroup || ce.Settings.IsDelegated()
+	return savesWork && ce.Settings.Rules.Apply(rule.Claim)
 }
 
 // forgetEntries drops the reads of the claims that deleted rows have left, so that their partitions need not validate them. If they
@@ -96,8 +97,8 @@ func (ce *Enforcer) clearClaims(ctx context.Context, n *globalindex.Index, ids [
 // lockClaims locks entries, and returns those that exist and those that are live. It does not wait for their rows. If that is the
 // error, it still returns the existing entries.
 //
-// The entry is locked before its row is checked. If the row then exists with another key, or is absent and unlocked, the claim is dead for good:
-// its author can no longer commit, and any later writer of the key must replace the entry, and thus wait for this lock.
+// The entry is locked before its row is checked. If the row then exists with another key, or is absent and unlocked, the claim is dead
+// for good. Its author can no longer commit, and any later writer of the key must replace the entry, and thus wait for this lock.
 func (ce *Enforcer) lockClaims(ctx context.Context, n *globalindex.Index, ids []object.ID, wait command.LockWaitPolicy) (claims, live scans.Entries, err error) {
 	if claims, err = ce.scanner.LockAndRead(ctx, n.EntryTable, n.RowColumns(), ids, command.Create.WriteLock(), wait); err != nil {
 		return nil, nil, err

@@ -81,7 +81,8 @@ func (sc *Scanner) filterClaims(ctx context.Context, n *globalindex.Index, entri
 			if err != nil {
 				return nil, err
 			}
-			if state = rowLacksKey; actual == id {
+			state = rowLacksKey
+			if actual == id {
 				state = rowHasKey
 			}
 		}

@@ -113,7 +113,8 @@ func (sc *Scanner) groupOfParents(ctx context.Context, a *plan.Access, p *Parent
 				return "", err
 			}
 		}
-		if rows, err = l.find(ctx, keys, read); err == nil && p.Key.Orphans { // the claim of a deleted parent names the wrong group
+		rows, err = l.find(ctx, keys, read)
+		if err == nil && p.Key.Orphans { // the claim of a deleted parent names the wrong group
 			err = l.keepExisting(ctx, rows, read)
 		}
 		// A row without its parent is in the default placement group, unless a running statement has just deleted that parent.

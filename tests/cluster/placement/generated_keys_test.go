@@ -64,20 +64,24 @@ func (s keySession) increase(counter string, f func()) int64 {
 	return read() - before
 }
 
-// crossings runs a statement 20 times, and returns the number of commits that involved several partitions.
+// crossings runs a statement 20 times, and returns the number of its claims and of its commits that involved several partitions.
 func (s keySession) crossings(sql string) int64 {
 	s.Helper()
-	return s.increase("commands_several_partitions", func() {
-		for range 20 {
-			s.exec("%s", sql)
-		}
+	var commits int64
+	claims := s.increase("claims_written", func() {
+		commits = s.increase("commands_several_partitions", func() {
+			for range 20 {
+				s.exec("%s", sql)
+			}
+		})
 	})
+	return claims + commits
 }
 
 func (s keySession) wantLocal(sql string) {
 	s.Helper()
 	if n := s.crossings(sql); n != 0 {
-		s.Errorf("%s: %d commits involved several partitions", sql, n)
+		s.Errorf("%s: %d claims or commits involved other partitions", sql, n)
 	}
 }
 
