@@ -39,7 +39,7 @@ func (ce *Enforcer) leavesClaim(n *globalindex.Index, id object.ID, values []dat
 		return false
 	}
 	// The partitions of one Raft group commit in one log entry, but a delegate commits in only one partition.
-	savesWork := ofRow.RaftGroup != ofEntry.RaftGroup || ce.Settings.IsDelegated()
+	savesWork := ofRow.RaftGroup != ofEntry.RaftGroup || ce.Tx.CommitsAsDelegate()
 	return savesWork && ce.Settings.Rules.Apply(rule.Claim)
 }
 

@@ -22,6 +22,9 @@ func (t *Transaction) CanDelegate() bool {
 	return t == nil || t.state.Err() == nil && !t.state.Ended && t.Schema.catalogTxn == nil && !t.Reads.suspended && !t.opts.Replay
 }
 
+// CommitsAsDelegate reports whether this node has begun t for a session of another node, and must commit it in one partition.
+func (t *Transaction) CommitsAsDelegate() bool { return t.state.Delegated && !t.state.Borrowed }
+
 // RunsDelegatedRoutines returns Options.DelegatedRoutines. t may be nil.
 func (t *Transaction) RunsDelegatedRoutines() bool { return t != nil && t.opts.DelegatedRoutines }
 
